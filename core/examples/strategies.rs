@@ -2,6 +2,7 @@
 //!
 //! Run it with `cargo run -p rumormill-core --example strategies`. All times are simulated, so every run prints the same.
 
+use rumormill_core::engine::Notice;
 use rumormill_core::state::{DecodeError, InvalidDelta, Merged, Part, Version, WriteId};
 use rumormill_core::{
     Address, Codec, Comparison, Duration, Engine, EngineConfig, Generation, Input, Instant, LimiterConfig,
@@ -23,6 +24,10 @@ struct Counter {
 }
 
 impl Counter {
+    fn new(writer: Writer) -> Self {
+        Self { writer, counts: VersionVector::default() }
+    }
+
     fn increment(&mut self) -> Merged<VersionVector> {
         let mut delta = VersionVector::default();
         delta.raise(&self.writer, self.counts.increment(&self.writer));
@@ -103,8 +108,9 @@ impl Network {
             config.address = Some(address_of(node));
             config.join = vec![address_of(0)];
             config.tuning = tuning;
-            let writer = Writer { node: id, generation: Generation(1) };
-            let counter = Counter { writer, counts: VersionVector::default() };
+            // Each start of a node needs a larger generation.
+            config.generation = Generation(now.as_micros() / 1_000);
+            let counter = Counter::new(Writer { node: id, generation: config.generation });
             Engine::new(config, counter, node as u64, now).expect("valid settings")
         };
         Self {
@@ -122,6 +128,9 @@ impl Network {
             }
             while let Some(output) = self.engines[node].poll() {
                 self.perform(node, output);
+            }
+            while let Some(notice) = self.engines[node].next_notice() {
+                assert!(matches!(notice, Notice::Sync(_)), "node {node} reports a problem: {notice:?}");
             }
         }
         self.now = self.now + LATENCY;

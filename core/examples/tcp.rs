@@ -93,6 +93,9 @@ impl Driver {
                     Output::Event(_) => {}
                 }
             }
+            while let Some(notice) = self.engine.next_notice() {
+                eprintln!("{notice:?}");
+            }
             let left = self.engine.deadline().map_or(u64::MAX, |at| at.since(self.now()).as_micros());
             let wakeup = self.wakeups.recv_timeout(Duration::from_micros(left));
             let now = self.now();

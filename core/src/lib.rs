@@ -48,55 +48,88 @@
 //!
 //! # Example
 //!
-//! This driver runs two nodes in one loop and passes frames directly between them:
+//! This driver runs any number of nodes in one loop, and passes frames directly between them. Keep two things when you copy it:
+//!
+//! - **Each start of a node has a larger [`Generation`]**, such as the time or a boot counter. A node that reuses one also reuses the
+//!   IDs of its writes, and its peers then ignore the new writes permanently.
+//! - **Each accepted link has its own ID.** [`Input`] lists the other rules for a transport.
 //!
 //! ```
 //! use rumormill_core::store::{Key, Store, Value};
 //! use rumormill_core::{Address, Codec, Engine, EngineConfig, Generation, Input, Instant, LinkId, NodeId, Output};
+//! use std::collections::BTreeMap;
+//! use std::time::UNIX_EPOCH;
 //!
-//! let mut now = Instant::from_micros(1_000_000);
-//! let mut node = |name: &str, join: Option<&str>| {
-//!     let id = NodeId::new(name).unwrap();
-//!     let address = |name| Address::new(&format!("ws://{name}/gossip")).unwrap();
+//! // An address has the form of a WebSocket URL, but only the transport interprets it.
+//! fn address(node: usize) -> Address {
+//!     Address::new(&format!("ws://node-{node}/gossip")).unwrap()
+//! }
+//!
+//! fn start(node: usize, now: Instant) -> Engine<Store> {
+//!     let id = NodeId::new(&format!("node-{node}")).unwrap();
+//!     // `now` is the Unix time, so a later start has a larger generation.
+//!     let generation = Generation(now.as_micros() / 1_000);
 //!     let mut config = EngineConfig::new("demo", id.clone());
-//!     config.address = Some(address(name));
-//!     config.join = join.map(address).into_iter().collect();
-//!     Engine::new(config, Store::new(id, Generation(1)), 42, now).unwrap()
-//! };
-//! let mut nodes = [node("alpha", None), node("beta", Some("alpha"))];
+//!     config.generation = generation;
+//!     config.address = Some(address(node));
+//!     config.join = vec![address(0)];
+//!     let random_seed = node as u64;
+//!     Engine::new(config, Store::new(id, generation), random_seed, now).unwrap()
+//! }
+//!
+//! let mut now = Instant::from_micros(UNIX_EPOCH.elapsed().unwrap().as_micros() as u64);
+//! let mut nodes: Vec<_> = (0..3).map(|node| start(node, now)).collect();
 //!
 //! let key = Key::new("greeting").unwrap();
-//! nodes[0].set(&key, Value::text("hello").unwrap(), None, now).unwrap();
+//! let value = Value::text("hello").unwrap();
+//! nodes[1].set(&key, value.clone(), None, now).unwrap();
 //!
-//! // The dialling node and the accepting node each have their own ID for a link.
-//! let other_end = |link| match link {
-//!     LinkId::Dialed(number) => LinkId::Accepted(number),
-//!     LinkId::Accepted(number) => LinkId::Dialed(number),
-//! };
-//! while nodes[1].state().register(&key).is_none() {
-//!     for (here, there) in [(0, 1), (1, 0)] {
+//! // The other end of each link. An end is a node and its own ID for the link.
+//! let mut other_ends = BTreeMap::new();
+//! let mut accepted_count = 0;
+//! while nodes.iter().any(|node| node.state().register(&key) != Some(&value)) {
+//!     for here in 0..nodes.len() {
 //!         while let Some(output) = nodes[here].poll() {
 //!             match output {
-//!                 Output::Dial { link, .. } => {
+//!                 Output::Dial { link, address: target } => {
+//!                     let Some(there) = (0..nodes.len()).find(|node| address(*node) == target) else {
+//!                         nodes[here].handle(Input::LinkDown { link, reason: "unknown address".into() }, now);
+//!                         continue;
+//!                     };
+//!                     accepted_count += 1;
+//!                     let accepted = LinkId::Accepted(accepted_count);
+//!                     other_ends.insert((here, link), (there, accepted));
+//!                     other_ends.insert((there, accepted), (here, link));
 //!                     nodes[here].handle(Input::LinkUp { link, codec: Codec::Postcard }, now);
-//!                     nodes[there].handle(Input::LinkUp { link: other_end(link), codec: Codec::Postcard }, now);
+//!                     nodes[there].handle(Input::LinkUp { link: accepted, codec: Codec::Postcard }, now);
 //!                 }
 //!                 Output::Send { link, frame } => {
 //!                     nodes[here].handle(Input::Sent { link }, now);
-//!                     nodes[there].handle(Input::Received { link: other_end(link), frame }, now);
+//!                     if let Some(&(there, link)) = other_ends.get(&(here, link)) {
+//!                         nodes[there].handle(Input::Received { link, frame }, now);
+//!                     }
 //!                 }
 //!                 Output::Close { link, refusal } => {
-//!                     nodes[there].handle(Input::LinkClosed { link: other_end(link), refusal }, now);
+//!                     if let Some((there, link)) = other_ends.remove(&(here, link)) {
+//!                         other_ends.remove(&(there, link));
+//!                         nodes[there].handle(Input::LinkClosed { link, refusal }, now);
+//!                     }
 //!                 }
-//!                 Output::Event(event) => println!("{}: {event:?}", nodes[here].id()),
+//!                 Output::Event(event) => println!("node {here}: {event:?}"),
 //!             }
 //!         }
+//!         // Notices report progress, and mistakes in a transport or a state.
+//!         while let Some(notice) = nodes[here].next_notice() {
+//!             println!("node {here}: {notice:?}");
+//! #           assert!(matches!(notice, rumormill_core::engine::Notice::Sync(_)));
+//!         }
 //!     }
-//!     // Advance the clock to the earliest deadline.
-//!     now = nodes.iter().filter_map(|node| node.deadline()).min().unwrap().max(now);
-//!     nodes.iter_mut().for_each(|node| node.handle(Input::Timeout, now));
+//!     // Advance the clock to the earliest deadline. A real driver sleeps instead.
+//!     now = nodes.iter().filter_map(Engine::deadline).min().unwrap().max(now);
+//!     for node in &mut nodes {
+//!         node.handle(Input::Timeout, now);
+//!     }
 //! }
-//! assert_eq!(nodes[1].state().register(&key), Value::text("hello").ok().as_ref());
 //! ```
 //!
 //! # Modules

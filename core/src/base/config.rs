@@ -419,7 +419,7 @@ pub struct EngineConfig {
     pub id: NodeId,
     /// The address at which peers can dial this node, or `None` if it accepts no connections.
     pub address: Option<Address>,
-    /// Identifies this start of the node.
+    /// Identifies this start of the node. It must be larger at each start, or the node reuses the IDs of its earlier writes.
     pub generation: Generation,
     /// Seed addresses for joining the cluster. The list may include the node's own address.
     pub join: Vec<Address>,

@@ -34,6 +34,9 @@ impl<S: State> Engine<S> {
             self.record_timer_delay(late, now);
         }
         match input {
+            Input::LinkUp { link, .. } | Input::GuestUp { link, .. } if self.is_open_accepted_link(link) => {
+                self.on_reused_link_id(link);
+            }
             Input::LinkUp { link, codec } => self.on_link_up(link, codec, now),
             Input::GuestUp { link, codec, name } => self.on_browser_client_up(link, codec, name, now),
             Input::LinkDown { link, reason } => self.on_link_down(link, None, reason, now),

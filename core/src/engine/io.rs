@@ -7,6 +7,22 @@ use alloc::borrow::Cow;
 use bytes::Bytes;
 
 /// An event that the driver passes to [`Engine::handle`](crate::Engine::handle).
+///
+/// # The transport's contract
+///
+/// A link behaves like a WebSocket, or like a TCP connection whose frames have a length prefix. The driver must:
+///
+/// | Rule | Otherwise |
+/// |---|---|
+/// | Give each accepted link its own [`LinkId::Accepted`], from a counter. The dialling node's number is not unique. | The engine closes the link, and reports [`Notice::LinkIdReused`](super::Notice::LinkIdReused). |
+/// | Report the result of each [`Output::Dial`], and fail a dial that takes more than a few seconds. | The engine has no timeout for dials, so it never dials that peer again. |
+/// | Pass [`LinkUp`](Self::LinkUp) before a link's first frame, and report each link that breaks. | The link is closed or remains unusable. |
+/// | Deliver a link's frames whole, once and in order. A frame can have [8 MiB](crate::wire::FRAME_BYTES_MAX). | A lost or overtaken handshake closes the link, possibly as a wrong protocol version, and so does a repeated one. Dropping all large frames prevents repair. |
+/// | Pass [`Sent`](Self::Sent) once for each [`Output::Send`]. | The engine stops sending on the link, and healthy members are marked as down. |
+/// | Pass [`Timeout`](Self::Timeout) at the deadline, and call [`poll`](crate::Engine::poll) after every input. | Rounds, probes and deferred messages stop. |
+///
+/// If a frame cannot be delivered, report the link as down. Anti-entropy repairs an occasional silent loss after the handshake,
+/// but [`Strategy::Tree`](crate::Strategy::Tree) has no anti-entropy.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// A dialled or accepted link is ready to carry frames.

@@ -11,7 +11,7 @@
 //! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
 //! | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
 //! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
-//! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
+//! | `exchange`, `members`, `merge`, `divergence` | received messages, member records, detecting merged clusters and diverged states |
 //! | `detect`, `missing_members`, `deadline` | failure detection, probing suspects and lost members, timers |
 //! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
@@ -122,6 +122,7 @@ pub struct Engine<S: State> {
     /// Set if this node is outbound-only.
     uplinks: Option<connections::outbound_only::Uplinks>,
     comparison_pause: replication::comparison_pause::ComparisonPause,
+    divergence: replication::divergence::Divergence,
     hub: connections::hub::SiteHub,
     failed_dials: Map<NodeId, membership::undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
@@ -172,6 +173,9 @@ pub struct Engine<S: State> {
 
 impl<S: State> Engine<S> {
     /// Creates an engine that knows only itself and its seeds.
+    ///
+    /// Each start of a node needs a larger [`generation`](EngineConfig::generation), and `state` must write under the same
+    /// one. `seed` initialises the random number generator, and should differ between nodes.
     pub fn new(config: EngineConfig, state: S, seed: u64, now: Instant) -> Result<Self, ConfigError> {
         Self::with_members(config, state, Members::default(), seed, now)
     }
@@ -212,6 +216,7 @@ impl<S: State> Engine<S> {
             seeds: Seeds::default(),
             uplinks: None,
             comparison_pause: replication::comparison_pause::ComparisonPause::default(),
+            divergence: replication::divergence::Divergence::default(),
             hub: connections::hub::SiteHub::default(),
             failed_dials: Map::default(),
             disputed_death_probe_rounds: Map::default(),

@@ -4,7 +4,7 @@
 //! events are variants of [`Notice`] and have their own queue. They are not part of traces.
 
 use super::Engine;
-use crate::id::{Address, NodeId};
+use crate::id::{Address, LinkId, NodeId};
 use crate::state::State;
 use crate::sync::acks::AckEvent;
 use crate::sync::first_sync::SyncState;
@@ -16,6 +16,10 @@ const NOTICES_MAX: usize = 64;
 
 /// The end of a notice about the encoding of a state's types.
 pub(super) const ENCODING_ADVICE: &str = "a state's digest and delta must not skip, flatten or leave untagged any field, and must be the same on all nodes";
+
+/// The reason in a notice about a handshake on an established link.
+pub(super) const SECOND_HANDSHAKE: &str =
+    "received a second handshake; the transport must deliver each frame once, and only on its own link";
 
 /// An event returned by [`Engine::next_notice`]. Later versions may add variants.
 #[non_exhaustive]
@@ -84,6 +88,27 @@ pub enum Notice {
         /// The sender.
         peer: NodeId,
         /// The cause and the remedy.
+        reason: String,
+    },
+    /// The driver has given a new link the ID of an open link, so the engine has closed that ID. Number the accepted links with a
+    /// counter. See [the transport's contract](crate::Input#the-transports-contract).
+    #[non_exhaustive]
+    LinkIdReused {
+        /// The ID.
+        link: LinkId,
+    },
+    /// This node and a peer have seen the same writes according to their digests, but their [hashes](State::version) have
+    /// differed for at least 15 s. Anti-entropy cannot repair that. Either a node has restarted with a
+    /// [`Generation`](crate::Generation) that it had used before, or the [`State`] has a bug.
+    ///
+    /// The notice is repeated only if the states have been equal in the meantime. Its absence proves nothing: the check needs a
+    /// strategy with anti-entropy, a round without writes, and a difference that the hash covers. The hash of a
+    /// [`Store`](crate::Store) covers keys and write IDs, but not values.
+    #[non_exhaustive]
+    StatesDiverged {
+        /// The peer.
+        peer: NodeId,
+        /// The possible causes and their remedies.
         reason: String,
     },
 }

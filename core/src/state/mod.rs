@@ -336,6 +336,15 @@ pub trait State: Sized {
         let _ = theirs;
     }
 
+    /// Returns `true` if the state with the digest `theirs` has seen exactly the same writes. Unlike [`compare`](Self::compare),
+    /// this must not report a conflict in order to repair damaged contents.
+    ///
+    /// This method is not covered by the compatibility promise.
+    #[doc(hidden)]
+    fn has_same_writes(&self, theirs: &Self::Digest) -> bool {
+        self.compare(theirs) == Comparison::Equal
+    }
+
     /// Returns `true` if the state has estimated expiry times to compare with those of `peer`.
     ///
     /// This method and the next two are not covered by the compatibility promise.

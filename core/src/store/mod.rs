@@ -505,6 +505,11 @@ impl State for Store {
         self.compare_with(theirs)
     }
 
+    fn has_same_writes(&self, theirs: &Question) -> bool {
+        // The causal context omits unconfirmed writes.
+        !self.unconfirmed.has_any() && self.compare_contexts(theirs) == Comparison::Equal
+    }
+
     fn delta(&self, theirs: &Question, now: Instant) -> Option<Part<Delta>> {
         self.delta_within(theirs, usize::MAX, now)
     }

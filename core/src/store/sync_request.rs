@@ -277,8 +277,17 @@ impl Store {
         }
     }
 
-    /// Returns the causal order of this store relative to the sender of `question`.
+    /// Returns the causal order of this store relative to the sender of `question`, or a conflict if one is corrupt.
     pub(super) fn compare_with(&self, question: &Question) -> Comparison {
+        let order = self.compare_contexts(question);
+        if self.indicates_corruption(question, order == Comparison::Equal) {
+            return Comparison::Conflict;
+        }
+        order
+    }
+
+    /// Returns the order of this store's causal context relative to that in `question`.
+    pub(super) fn compare_contexts(&self, question: &Question) -> Comparison {
         let theirs = self.requester_context(question);
         // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
@@ -290,9 +299,6 @@ impl Store {
             let ours = &self.context.get(*id).seen;
             is_newer |= !ours.without(seen, &question.start_key).is_empty();
             is_older |= !seen.without(ours, &question.start_key).is_empty();
-        }
-        if self.indicates_corruption(question, !is_newer && !is_older) {
-            return Comparison::Conflict;
         }
         Comparison::from_inclusion(!is_older, !is_newer)
     }

@@ -3,6 +3,7 @@
 mod snapshots;
 mod clock_corrections;
 mod custom_state;
+mod driver_mistakes;
 mod deaths;
 mod down_members;
 mod leave;

@@ -4,7 +4,7 @@
 //! handles the first message, and `exchange` handles all later ones.
 
 use crate::engine::event::Event;
-use crate::engine::{Engine, Lifecycle, Output};
+use crate::engine::{Engine, Lifecycle, Notice, Output};
 use crate::id::{LinkId, NodeId};
 use crate::membership::DIAL_INTERVAL;
 use crate::membership::member::Member;
@@ -127,6 +127,19 @@ impl<S: State> Engine<S> {
         {
             self.send_hello(id);
         }
+    }
+
+    /// Returns `true` if the driver has assigned this ID to a link that is still open.
+    pub(in crate::engine) fn is_open_accepted_link(&self, id: LinkId) -> bool {
+        matches!(id, LinkId::Accepted(_)) && self.links.get(id).is_some()
+    }
+
+    /// Closes an ID that the driver has given to two links, because their frames cannot be distinguished.
+    pub(in crate::engine) fn on_reused_link_id(&mut self, link: LinkId) {
+        self.queue_notice(Notice::LinkIdReused { link });
+        let reason =
+            "the accepting node's driver gave two links the same ID; it must number them with a counter";
+        self.close(link, Refusal::new(CloseCode::Malformed, reason));
     }
 
     /// Accepts a link from a browser client.

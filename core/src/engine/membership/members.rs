@@ -247,6 +247,7 @@ impl<S: State> Engine<S> {
         self.status_reports.remove(id);
         self.outboxes.remove(id);
         self.links.forget(id);
+        self.divergence.forget(id);
         self.stats.forgotten += 1;
     }
 

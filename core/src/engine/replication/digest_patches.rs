@@ -5,7 +5,7 @@
 
 use super::comparison_pause::LARGE_DIGEST_BYTES;
 use crate::engine::Engine;
-use crate::engine::notice::{ENCODING_ADVICE, Notice};
+use crate::engine::notice::{ENCODING_ADVICE, Notice, SECOND_HANDSHAKE};
 use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
@@ -46,7 +46,11 @@ impl<S: State> Engine<S> {
         let decoded: Decoded<S> = match wire::decode_with_extensions(frame, link.codec) {
             Ok(decoded) => decoded,
             Err(refusal) => {
-                let reason = alloc::format!("{}; {ENCODING_ADVICE}", refusal.reason);
+                let reason = if wire::decode_hello(frame, link.codec, &self.config.cluster).is_ok() {
+                    SECOND_HANDSHAKE.into()
+                } else {
+                    alloc::format!("{}; {ENCODING_ADVICE}", refusal.reason)
+                };
                 self.queue_notice(Notice::MessageNotDecoded { peer: peer.clone(), reason });
                 return Err(refusal);
             }

@@ -129,7 +129,10 @@ impl<S: State> Engine<S> {
                     // The sender did not ask for a comparison of the state, so only acknowledge the probe.
                     None => self.send_control(from, Message::Deferred, Cause::Answer),
                     Some(hash) if hash == ours => self.send_control(from, Message::InSync, Cause::Answer),
-                    Some(hash) => self.on_state_hash_mismatch(from, hash, mode, now),
+                    Some(hash) => {
+                        self.check_hash_for_divergence(from, hash, ours);
+                        self.on_state_hash_mismatch(from, hash, mode, now);
+                    }
                 }
                 if members == self.membership.list().hash() {
                     if flag == SyncFlag::SYNCED && !self.links.is_browser_client(from) {
@@ -247,6 +250,7 @@ impl<S: State> Engine<S> {
     /// Records that a peer's state is equal to this node's.
     fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
+        self.divergence.forget(from);
         self.on_caught_up_with_peer(from, flag);
     }
 
@@ -289,6 +293,7 @@ impl<S: State> Engine<S> {
     fn on_digest(&mut self, from: &NodeId, flag: SyncFlag, theirs: S::Digest, mode: Mode, now: Instant) {
         if !self.links.is_browser_client(from) {
             self.state.on_compared(Some(&theirs));
+            self.check_digest_for_divergence(from, &theirs);
         }
         let (newer, older) = match self.state.compare(&theirs) {
             Comparison::Equal => (false, false),

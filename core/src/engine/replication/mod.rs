@@ -4,6 +4,7 @@ pub(super) mod acks;
 pub(super) mod comparison_pause;
 pub(super) mod digest_patches;
 pub(super) mod dissemination;
+pub(super) mod divergence;
 pub(super) mod exchange;
 pub(super) mod grown_batches;
 pub(super) mod readiness;
