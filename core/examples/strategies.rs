@@ -3,10 +3,10 @@
 //! Run it with `cargo run -p rumormill-core --example strategies`. All times are simulated, so every run prints the same.
 
 use rumormill_core::engine::Notice;
-use rumormill_core::state::{DecodeError, InvalidDelta, Merged, Part, Version, WriteId};
 use rumormill_core::{
-    Address, Codec, Comparison, Duration, Engine, EngineConfig, Generation, Input, Instant, LimiterConfig,
-    LinkId, NodeId, Output, State, Strategy, Tuning, VersionVector, Writer, hash,
+    Address, Codec, Comparison, DecodeError, Duration, Engine, EngineConfig, Generation, Input, Instant,
+    InvalidDelta, LimiterConfig, LinkId, Merged, NodeId, Output, Part, State, Strategy, Tuning, Version,
+    VersionVector, WriteId, Writer, hash,
 };
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -202,6 +202,17 @@ fn main() {
     for (name, time) in compare() {
         println!("{name:30} {:5} ms", time.as_millis());
     }
+}
+
+#[test]
+fn counter_obeys_the_state_laws() {
+    use rumormill_core::state::assert_state_laws;
+
+    assert_state_laws(
+        Counter::new,
+        |counter, _number, _now| counter.increment(),
+        |counter| counter.counts.total(),
+    );
 }
 
 #[test]

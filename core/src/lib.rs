@@ -12,7 +12,8 @@
 //! four, and prints a comparison: `cargo run -p rumormill-core --example strategies`.
 //!
 //! **The state** is any type that implements [`State`]. Two nodes compare their states, and each merges the missing writes. The merge
-//! must give the same result in any order. You write through [`Engine::write`]. [`Store`] is a ready-made state with keys.
+//! must give the same result in any order. You write through [`Engine::write`]. [`Store`] is a ready-made state with keys. To
+//! implement your own, start from [this example](state#example), and test it with [`state::assert_state_laws`].
 //!
 //! **The transport** is your own loop, and not a trait. For each [`Output`], it opens a link, sends a frame or closes a link. It
 //! passes whatever arrives to the engine as an [`Input`]. [The example below](#example) is a whole transport.
@@ -41,7 +42,7 @@
 //! | Drive an engine | [`Input`], [`Output`], [`EngineConfig`] |
 //! | Read and write registers, counters and sets | [`Engine::set`], [`Engine::increment`], [`Engine::add`], [`Store`] |
 //! | Replicate a type with its own merge function | [`Merge`], [`merge::MergeRegister`] |
-//! | Replace the store with another delta-state CRDT | [`State`] |
+//! | Replace the store with another delta-state CRDT | [`State`], [`state::assert_state_laws`] |
 //! | Follow members and services | [`Event`], [`Members`], [`Service`] |
 //! | Choose random gossip, a tree or Plumtree | [`Tuning`], [`Strategy`] |
 //! | Limit the rate of gossip | [`LimiterConfig`], [`Limiter`] |
@@ -157,6 +158,7 @@ pub mod engine;
 pub mod merge;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
+pub use base::hash::StateHash;
 pub use base::id::{self, Address, Generation, Incarnation, LinkId, NodeId, Writer};
 #[doc(hidden)]
 pub use base::service_name;
@@ -174,7 +176,7 @@ pub use merge::Merge;
 pub use state::hlc::Hlc;
 pub use state::text::Text;
 pub use state::version::VersionVector;
-pub use state::{Comparison, State};
+pub use state::{Comparison, DecodeError, InvalidDelta, Merged, Part, State, Version, WriteId};
 pub use store::{Kind, Store, Value};
 pub use transport::limiter::Limiter;
 pub use wire::{Cause, CloseCode, Codec, MessageKind};

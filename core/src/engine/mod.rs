@@ -271,6 +271,9 @@ impl<S: State> Engine<S> {
     }
 
     /// Applies `write` to the state and broadcasts the result.
+    ///
+    /// `write` returns a value for the caller, and the [`Merged`] that describes the change. If it fails, it must leave the state
+    /// unchanged. See [the example](crate::state#example).
     pub fn write<T, E>(
         &mut self,
         now: Instant,

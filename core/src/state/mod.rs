@@ -3,11 +3,104 @@
 //! A state summarises itself as a [`Version`], compares itself with a peer's digest, produces and merges
 //! deltas, and serializes itself. There are two implementations: [`text::Text`], a single string, and
 //! [`Store`](crate::store::Store). This module is independent of peers and messages.
+//!
+//! # Example
+//!
+//! This state is a set of numbers that only grows. Its digest is the whole set, which suits a small state. A larger one can use a
+//! [`VersionVector`](crate::VersionVector), as `examples/strategies.rs` does.
+//!
+//! ```
+//! use rumormill_core::state::assert_state_laws;
+//! use rumormill_core::{Comparison, DecodeError, InvalidDelta, Merged, Part, State, StateHash, Version, WriteId};
+//! use rumormill_core::{Duration, Engine, EngineConfig, Instant, NodeId, Writer, hash};
+//! use std::collections::BTreeSet;
+//! use std::convert::Infallible;
+//!
+//! type Set = BTreeSet<u64>;
+//!
+//! #[derive(Default)]
+//! struct Numbers(Set);
+//!
+//! impl Numbers {
+//!     fn add(&mut self, numbers: Set) -> Merged<Set> {
+//!         let new = &numbers - &self.0;
+//!         if new.is_empty() {
+//!             return Merged::default();
+//!         }
+//!         self.0.extend(&new);
+//!         Merged { news: Some(to_part(new)), ..Merged::default() }
+//!     }
+//! }
+//!
+//! fn to_part(delta: Set) -> Part<Set> {
+//!     let writes = delta.iter().copied().map(WriteId).collect();
+//!     Part { delta, writes }
+//! }
+//!
+//! impl State for Numbers {
+//!     type Digest = Set;
+//!     type Delta = Set;
+//!
+//!     fn version(&self) -> Version {
+//!         let mut hash = StateHash::default();
+//!         for number in &self.0 {
+//!             hash.toggle(hash::part("number", &[*number]));
+//!         }
+//!         Version { hash, writes: self.0.len() as u64 }
+//!     }
+//!
+//!     fn digest(&mut self, _theirs: Option<&Set>) -> Set {
+//!         self.0.clone()
+//!     }
+//!
+//!     fn compare(&self, theirs: &Set) -> Comparison {
+//!         Comparison::from_inclusion(self.0.is_superset(theirs), self.0.is_subset(theirs))
+//!     }
+//!
+//!     fn delta(&self, theirs: &Set, _now: Instant) -> Option<Part<Set>> {
+//!         Some(to_part(&self.0 - theirs))
+//!     }
+//!
+//!     fn merge(&mut self, delta: Set, only: Option<&Writer>, _now: Instant) -> Result<Merged<Set>, InvalidDelta> {
+//!         // The set does not record its writers, so it accepts nothing from browser clients.
+//!         if only.is_some() {
+//!             return Ok(Merged::default());
+//!         }
+//!         Ok(self.add(delta))
+//!     }
+//!
+//!     fn join(waiting: &mut Set, _waited: Duration, more: Option<Set>) {
+//!         waiting.extend(more.unwrap_or_default());
+//!     }
+//!
+//!     fn marshal(&self) -> Vec<u8> {
+//!         serde_json::to_vec(&self.0).unwrap()
+//!     }
+//!
+//!     fn unmarshal(bytes: &[u8], _writer: Writer) -> Result<Self, DecodeError> {
+//!         serde_json::from_slice(bytes).map(Self).map_err(|_| DecodeError)
+//!     }
+//! }
+//!
+//! // In a test:
+//! assert_state_laws(|_writer| Numbers::default(), |state, number, _now| state.add([number].into()), |state| state.0.clone());
+//!
+//! // In the program, write through the engine, which broadcasts the news. The closure also returns a result for the caller.
+//! # let now = Instant::ZERO;
+//! # let config = EngineConfig::new("demo", NodeId::new("alpha").unwrap());
+//! let mut engine = Engine::new(config, Numbers::default(), 42, now).unwrap();
+//! let Ok(()) = engine.write(now, |state| Ok::<_, Infallible>(((), state.add([7].into()))));
+//! assert!(engine.state().0.contains(&7));
+//! ```
 
 pub mod hlc;
 pub mod key;
+mod laws;
 pub mod text;
 pub mod version;
+
+pub(crate) use laws::MESSAGE_BYTES_MAX;
+pub use laws::assert_state_laws;
 
 use crate::hash::StateHash;
 use crate::id::{Generation, NodeId, Writer};
@@ -33,8 +126,9 @@ pub enum Comparison {
 }
 
 impl Comparison {
-    /// Derives the order from whether each state includes all writes of the other.
-    pub(crate) fn from_inclusion(covers: bool, is_covered: bool) -> Self {
+    /// Returns the order of this state, given whether it `covers` all writes of the other state, and whether it `is_covered` by
+    /// that state.
+    pub fn from_inclusion(covers: bool, is_covered: bool) -> Self {
         match (covers, is_covered) {
             (true, true) => Self::Equal,
             (true, false) => Self::Newer,
@@ -54,6 +148,9 @@ pub struct Version {
 }
 
 /// Identifies a write. The ID is the same on every node.
+///
+/// Broadcasts use it to recognise and request writes, so different writes need different IDs. Hash the writer ID and its sequence
+/// number with [`hash::part`](crate::hash::part), or hash the contents if equal contents are the same write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WriteId(pub u64);
@@ -146,8 +243,9 @@ pub struct DecodeError;
 /// seen exactly the writes that the two inputs had seen. (Shapiro et al., "Conflict-Free Replicated Data
 /// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
 ///
-/// The first eight methods are required, and the others have defaults. `examples/strategies.rs` implements a counter, and
-/// [`Text`](crate::Text) a register. Write to a state with [`Engine::write`](crate::Engine::write).
+/// The first eight methods are required, and the others have defaults. [The module's example](self#example) implements a set,
+/// `examples/strategies.rs` a counter, and [`Text`](crate::Text) a register. Write to a state with
+/// [`Engine::write`](crate::Engine::write), and test it with [`assert_state_laws`].
 ///
 /// For a value of at most 64 KiB, [`Merge`](crate::Merge) needs only one method, and also works on a native node.
 ///

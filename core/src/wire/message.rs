@@ -20,6 +20,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// hundred concurrent values of the maximum size, or for a causal context that covers fifty thousand node
 /// starts.
 pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
+const _: () = assert!(FRAME_BYTES_MAX == crate::state::MESSAGE_BYTES_MAX);
 
 /// The newest protocol version that this build supports.
 pub const VERSION: u16 = 3;

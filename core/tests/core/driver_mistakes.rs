@@ -187,6 +187,7 @@ fn healthy_stores_never_report_divergence() {
         let mut rng = Rng::new(seed);
         let tuning = Tuning { strategy, ..Tuning::default() };
         let mut net = Net::joined_with(&NODES, tuning, limits);
+        net.latency = Duration::from_millis(if seed < 2 { 0 } else { 150 });
         for step in 0..200 {
             disturb(&mut net, &mut rng, tuning, 2 + step);
             net.run(Duration::from_millis(rng.below(3_000)));

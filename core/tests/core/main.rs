@@ -21,6 +21,7 @@ mod plumtree;
 mod ranges;
 mod redial;
 mod rollout_format;
+mod state_laws;
 mod vectors;
 mod wire;
 
