@@ -30,8 +30,8 @@ pub enum ClusterKeyError {
 }
 
 impl NodeHandle {
-    /// Fails if a seed has rejected this node's credentials, and no peer has accepted them. Such a node would otherwise run as a
-    /// cluster of its own.
+    /// Fails if a seed has rejected this node's credentials or cluster name, and no peer has accepted them. Such a node would
+    /// otherwise run as a cluster of its own.
     ///
     /// This waits until the node is [ready](Self::ready), for at most 15 s after its start. A seed that does not respond is no error,
     /// so the instances of a service can start in any order.

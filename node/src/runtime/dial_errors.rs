@@ -15,7 +15,7 @@ const AGE_MAX: Duration = Duration::from_secs(120);
 pub(crate) struct DialErrors {
     /// The errors, with the most recent first.
     recent: VecDeque<FailedDial>,
-    /// The latest address that has rejected this node's credentials, and the reason.
+    /// The latest address that has rejected this node's credentials or cluster name, and the reason.
     rejection: Option<(Address, String)>,
     has_been_accepted: bool,
 }

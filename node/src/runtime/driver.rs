@@ -424,6 +424,12 @@ impl<L: Logic> Driver<L> {
     }
 
     fn record_close(&mut self, link: &LinkHandle, refusal: &Refusal) {
+        // Without cluster keys, only the gossip handshake compares the cluster names.
+        if refusal.code == CloseCode::Cluster
+            && let Some(address) = &link.dialled_address
+        {
+            self.dial_errors.record_rejection(address, &refusal.reason);
+        }
         if !matches!(refusal.code, CloseCode::Idle | CloseCode::Superseded | CloseCode::Myself) {
             self.record_dial_error(link, &refusal.reason);
         }

@@ -69,6 +69,16 @@ async fn rejected_key_is_an_error_unless_a_peer_has_accepted_it() {
     futures_util::future::join_all(checks).await;
 }
 
+#[tokio::test]
+async fn rejected_cluster_name_is_an_error_without_keys() {
+    let seed = node("seed").start().await.expect("the node starts");
+    let joiner = node("joiner").cluster("misspelt").join(seed.url()).start().await.expect("the node starts");
+    let result = joiner.check_cluster_key().await;
+    let Err(ClusterKeyError::Rejected { reason, .. }) = result else { panic!("{result:?}") };
+    assert!(reason.contains("misspelt"), "{reason}");
+    assert_eq!(seed.check_cluster_key().await, Ok(()));
+}
+
 /// Restarts two instances without disks. The first has no seeds, so only its former peer can find it.
 async fn restart_200_times_and_write_the_default() {
     let addresses = [free_ports(1), free_ports(1)];
