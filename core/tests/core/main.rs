@@ -3,6 +3,7 @@
 mod snapshots;
 mod clock_corrections;
 mod custom_state;
+mod driver_mistakes;
 mod deaths;
 mod down_members;
 mod leave;
@@ -20,6 +21,7 @@ mod plumtree;
 mod ranges;
 mod redial;
 mod rollout_format;
+mod state_laws;
 mod vectors;
 mod wire;
 
