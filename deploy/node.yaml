@@ -1,4 +1,4 @@
-# Example configuration of a node. `rumormill run --print-config` lists all keys, and docs/configuration.md describes them.
+# Example configuration of a node. `rumormill run --print-config` lists all keys, and docs/reference/configuration.md describes them.
 
 cluster: rumormill
 listen: 127.0.0.1:7700
@@ -15,7 +15,7 @@ listen: 127.0.0.1:7700
 # A site or a leaf also needs it to serve its keys after a restart without a network.
 # data_dir: /var/lib/rumormill
 
-# Local services and their health checks. See docs/services.md.
+# Local services and their health checks. See docs/discover/services.md.
 # services: [{name: shop, port: 8080, check: {http: "http://127.0.0.1:8080/healthz"}}]
 
 # Serves DNS for names such as shop.service.rumormill.

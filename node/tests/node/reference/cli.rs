@@ -6,7 +6,7 @@ const INTRODUCTION: &str = "\
 # Command-line reference
 
 This page contains the `--help` output of every command. See also the [exit codes](errors.md#exit-codes) and the
-[settings](../configuration.md#settings) that have no flag.
+[settings](configuration.md#settings) that have no flag.
 ";
 
 /// Returns the page as Markdown.

@@ -8,7 +8,7 @@ const INTRODUCTION: &str = "\
 
 This page is generated from the OpenAPI document that every node serves at `GET /api/v1/openapi.json`. For whole programs, see
 [Using Rumormill from a program](clients.md). For authentication, see [Tokens and roles](../operate/security.md#tokens-and-roles).
-The node's port also serves [`/healthz` and `/readyz`](../operating.md#readiness), [`/metrics`](../operating.md#metrics) and the
+The node's port also serves [`/healthz` and `/readyz`](../operate/cluster.md#readiness), [`/metrics`](../operate/cluster.md#metrics) and the
 [WebSocket endpoints](../internals/protocol.md#endpoints).
 
 The main routes, such as [setting a key](#put-apiv1keyskey), have an example with the response of a real node named `a`. Your times and

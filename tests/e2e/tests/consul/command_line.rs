@@ -77,7 +77,7 @@ pub(crate) fn lock_fails_with_the_reason_and_runs_nothing() {
 }
 
 pub(crate) fn guide_moves_keys_and_a_service_from_consul_and_back() {
-    let page = include_str!("../../../../docs/moving-from-consul.md");
+    let page = include_str!("../../../../docs/discover/moving-from-consul.md");
     let scripts = page.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix("sh\n"));
     let [import, register, go_back] = scripts.collect::<Vec<_>>().try_into().expect("three scripts");
     let (old, _program) = start_consul("moving");

@@ -46,7 +46,7 @@ fn wait_for_output(script: &str, part: &str) {
 
 pub(crate) fn services_are_registered_checked_and_resolved() {
     in_namespace("examples::services_are_registered_checked_and_resolved", || {
-        let page = include_str!("../../../../docs/services.md");
+        let page = include_str!("../../../../docs/discover/services.md");
         let [register, list, resolve] = scripts(page);
         write("node.yaml", "dns: 127.0.0.1:7753\n");
         let node = start_node("rumormill run --name a --config node.yaml");
@@ -100,7 +100,7 @@ pub(crate) fn consul_export_is_imported() {
         let _node = start_node("rumormill run");
         // The tests of Consul's clients run this page with a real export.
         write("export.json", r#"[{"key": "app/color", "flags": 0, "value": "Ymx1ZQ=="}]"#);
-        Example::find(include_str!("../../../../docs/moving-from-consul.md"), "restore kv.json")
+        Example::find(include_str!("../../../../docs/discover/moving-from-consul.md"), "restore kv.json")
             .check(|script| run(&script.replace("consul kv export", "cat export.json")));
     });
 }

@@ -1,4 +1,4 @@
-//! Sets up the three machines of `docs/operating.md`, and follows the other pages of the guide on them, in one shell.
+//! Sets up the three machines of `docs/operate/cluster.md`, and follows the other pages of the guide on them, in one shell.
 
 use crate::examples::{blocks, read, scripts, spawn, write};
 use crate::fixture::Group;
@@ -7,13 +7,13 @@ use crate::output::Example;
 use crate::terminal::Terminal;
 use crate::until;
 
-const GUIDE: &str = include_str!("../../../../docs/operating.md");
+const GUIDE: &str = include_str!("../../../../docs/operate/cluster.md");
 const TROUBLESHOOTING: &str = include_str!("../../../../docs/operate/troubleshooting.md");
 const UPGRADING: &str = include_str!("../../../../docs/operate/upgrading.md");
 const BACKUPS: &str = include_str!("../../../../docs/operate/backups.md");
 const UNDO: &str = include_str!("../../../../docs/configure/undo.md");
 const TEMPLATES: &str = include_str!("../../../../docs/configure/templates.md");
-const SERVICES: &str = include_str!("../../../../docs/services.md");
+const SERVICES: &str = include_str!("../../../../docs/discover/services.md");
 const SECURITY: &str = include_str!("../../../../docs/operate/security.md");
 
 pub(crate) fn guide_leads_from_the_setup_through_a_rebuild() {

@@ -351,7 +351,7 @@ pub(crate) fn unknown_key_message(name: &str) -> String {
     match near {
         Some(near) => format!("unknown key '{name}'; did you mean '{near}'?"),
         None => format!(
-            "unknown key '{name}'; docs/configuration.md lists all keys, and so does `rumormill run --print-config`"
+            "unknown key '{name}'; docs/reference/configuration.md lists all keys, and so does `rumormill run --print-config`"
         ),
     }
 }

@@ -190,7 +190,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     };
     check("a.yaml", "fanuot: 2\n", &["'fanuot'", "did you mean 'fanout'?"]);
     check("a.yaml", "interval: 2\n", &["'interval'", "did you mean 'interval_ms'?"]);
-    check("a.yaml", "zzz: 2\n", &["unknown key 'zzz'; docs/configuration.md lists all keys"]);
+    check("a.yaml", "zzz: 2\n", &["unknown key 'zzz'; docs/reference/configuration.md lists all keys"]);
     check("a.yaml", "fanout: two\n", &["'fanout' cannot be \"two\"", "whole number from 0 to 64"]);
     check("a.yaml", "fanout: 65\n", &["'fanout' cannot be 65", "from 0 to 64"]);
     check("a.yaml", "fanout: -1\n", &["'fanout' cannot be -1"]);
@@ -297,11 +297,11 @@ fn printed_configuration_round_trips() {
 
 #[test]
 fn every_key_is_documented() {
-    let text = include_str!("../../../../../docs/configuration.md");
+    let text = include_str!("../../../../../docs/reference/configuration.md");
     for key in all_keys() {
         assert!(
             text.contains(&format!("| `{}` |", key.name)),
-            "{} is not in docs/configuration.md",
+            "{} is not in docs/reference/configuration.md",
             key.name
         );
     }

@@ -3,7 +3,7 @@
 use serde_json::value::RawValue;
 
 pub(super) const GO_TEMPLATE: &str = "this looks like a Go template, but `render` uses Jinja; \
-     docs/moving-from-consul.md#templates lists the equivalents for consul-template, confd and envconsul";
+     docs/discover/moving-from-consul.md#templates lists the equivalents for consul-template, confd and envconsul";
 
 pub(super) const TEXT_AS_DATA: &str = "the template seems to use text as a boolean, a number or an object; \
      the text \"false\" is true, and text has no fields and no numeric order; add `| fromjson` where it reads that value";
