@@ -11,9 +11,7 @@ fn setting(name: &str, unit: &'static str) -> Vec<&'static str> {
 
 /// Returns the command of `unit`, with the fixture's paths and command.
 fn start_command(unit: &'static str) -> String {
-    setting("ExecStart", unit)
-        .join(" ")
-        .replace("/usr/local/bin/", "exec ")
+    format!("exec {}", setting("ExecStart", unit).join(" "))
         .replace("/etc/shop/shop.j2", "template")
         .replace("/etc/shop/shop.conf", "file")
         .replace("--key-file /etc/rumormill/key", "")
