@@ -27,13 +27,11 @@ pub(crate) fn page(document: &Value, mut examples: BTreeMap<String, String>) -> 
     }
     assert!(!operations.is_empty(), "the OpenAPI document has no operations");
 
-    // Responses that most routes share are listed once.
-    let mut counts = BTreeMap::<_, usize>::new();
-    for row in operations.iter().flat_map(|(_, operation)| responses(operation)) {
-        *counts.entry(row).or_default() += 1;
-    }
-    counts.retain(|_, count| *count * 2 > operations.len());
-    let common: Vec<_> = counts.into_keys().collect();
+    let mut selected: Vec<&Value> = operations.iter().map(|(_, operation)| *operation).collect();
+    let common = common_responses(&selected);
+    selected.retain(|operation| operation.get("requestBody").is_some());
+    let mut common_with_body = common_responses(&selected);
+    common_with_body.retain(|row| !common.contains(row));
 
     let index = operations
         .iter()
@@ -41,6 +39,8 @@ pub(crate) fn page(document: &Value, mut examples: BTreeMap<String, String>) -> 
     let mut page = INTRODUCTION.to_owned() + &table(["Route", "Summary"], index);
     page += "\n## Common responses\n\nA route can return these in addition to the responses listed for it.\n";
     page += &table(RESPONSE_COLUMNS, common.iter().cloned());
+    page += "\nA route with a request body can also return these.\n";
+    page += &table(RESPONSE_COLUMNS, common_with_body.iter().cloned());
     page += "\n## Routes\n";
     for (route, operation) in &operations {
         page += &format!("\n### {route}\n");
@@ -50,10 +50,12 @@ pub(crate) fn page(document: &Value, mut examples: BTreeMap<String, String>) -> 
             ["Parameter", "In", "Type", "Required", "Description"],
             items(&operation["parameters"]).map(parameter),
         );
+        let mut rows: Vec<_> = responses(operation).filter(|row| !common.contains(row)).collect();
         if let Some(request) = operation.get("requestBody") {
             page += &paragraph(&format!("Request body: {}", body(request)));
+            rows.retain(|row| !common_with_body.contains(row));
         }
-        page += &table(RESPONSE_COLUMNS, responses(operation).filter(|row| !common.contains(row)));
+        page += &table(RESPONSE_COLUMNS, rows.into_iter());
         page += &examples.remove(route).unwrap_or_default();
     }
     assert!(examples.is_empty(), "these examples have no route: {examples:?}");
@@ -62,6 +64,16 @@ pub(crate) fn page(document: &Value, mut examples: BTreeMap<String, String>) -> 
         page += &format!("\n### {name}\n{}", definition(schema));
     }
     page
+}
+
+/// Returns the responses that most of `operations` share.
+fn common_responses(operations: &[&Value]) -> Vec<[String; 3]> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for row in operations.iter().copied().flat_map(responses) {
+        *counts.entry(row).or_default() += 1;
+    }
+    counts.retain(|_, count| *count * 2 > operations.len());
+    counts.into_keys().collect()
 }
 
 fn parameter(parameter: &Value) -> [String; 5] {
