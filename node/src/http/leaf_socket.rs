@@ -94,7 +94,7 @@ async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response 
         log::leaf_key_rejected(node.id(), remote, forwarded_for);
         return refuse(
             StatusCode::UNAUTHORIZED,
-            "the leaf's key does not match; give all hubs the fleet key and the cluster name from which its file was made",
+            "the leaf's credential does not match; give all hubs the fleet key and the cluster name from which its file was made",
         );
     };
     let upgrade = match validate_upgrade(request, "the endpoint for leaves", &[SUBPROTOCOL]) {

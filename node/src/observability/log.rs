@@ -253,7 +253,7 @@ pub(crate) fn leaf_key_rejected(node: &NodeId, remote: Option<IpAddr>, forwarded
         target: "rumormill_node::leaves",
         "rejected leaf key",
         format_args!("{node} {group}"),
-        %node, remote, forwarded_for, "rejected a leaf: its key does not match; check this hub's fleet key and cluster name"
+        %node, remote, forwarded_for, "rejected a leaf: its credential does not match; check this hub's fleet key and cluster name"
     );
 }
 

@@ -54,11 +54,11 @@ async fn list_leaves(
     Ok(Json(node.call_agent(move |agent, _| agent.leaves(&query.after)).await?))
 }
 
-/// Adds a leaf, and returns its key. Requires the cluster key, and a node with the fleet key.
+/// Adds a leaf, and returns its credential. Requires the cluster key, and a node with the fleet key.
 #[utoipa::path(post, path = "/leaves/{name}", tag = "access", request_body = LeafGrant, params(
     ("name" = String, Path, description = "The name of the leaf"),
 ), responses(
-    (status = 200, description = "The ID and the key of the leaf", body = NewLeaf),
+    (status = 200, description = "The ID and the credential of the leaf", body = NewLeaf),
     (status = 409, description = "The name is in use, or the node is not a hub"),
 ))]
 async fn add_leaf(
@@ -69,7 +69,7 @@ async fn add_leaf(
     node.refuse_on_leaf()?;
     let Some(fleet_keys) = &node.0.fleet_keys else {
         let detail =
-            "only a hub can create the key of a leaf; use a node that was started with the fleet key";
+            "only a hub can create the credential of a leaf; use a node that was started with the fleet key";
         return Err(problem(StatusCode::CONFLICT, "not-a-hub", "Not a hub", detail));
     };
     let identity =
@@ -81,7 +81,7 @@ async fn add_leaf(
     Ok(Json(leaf))
 }
 
-/// Replaces the prefixes and the services of a leaf. Its key stays valid.
+/// Replaces the prefixes and the services of a leaf. Its credential stays valid.
 #[utoipa::path(put, path = "/leaves/{name}", tag = "access", request_body = LeafGrant, params(
     ("name" = String, Path, description = "The name of the leaf"),
 ), responses(

@@ -129,7 +129,7 @@ fn removal_reaches_every_hub_and_survives_a_rebuild() {
     let copy = hub.start_node("copy", other_hub.listen(), &copy_flags);
     stolen.running.kill();
     let mut stolen = hub.start_leaf("stolen");
-    hub.wait_for_output("status", &stolen, "key does not match");
+    hub.wait_for_output("status", &stolen, "credential does not match");
     drop(copy);
 
     hub.0.run("rumormill backup > backup.jsonl; ! grep rmk1 backup.jsonl");
