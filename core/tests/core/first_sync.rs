@@ -323,6 +323,21 @@ fn new_cluster_that_requires_all_seeds_is_ready_with_the_last_of_them() {
 }
 
 #[test]
+fn new_cluster_that_requires_all_seeds_is_ready_although_the_nodes_first_failed_to_dial_themselves() {
+    let mut net = Net::empty();
+    let names = ["a", "b", "c"];
+    for name in names {
+        net.cut(&[name], &[name]);
+        start_requiring_all_seeds(&mut net, name, &names);
+    }
+    net.run(Duration::from_secs(5));
+    net.cuts.clear();
+    for name in names {
+        run_until_synced(&mut net, name);
+    }
+}
+
+#[test]
 fn only_an_empty_node_that_is_not_its_own_seed_may_lack_the_data_of_its_seeds() {
     let store = filled(&["with-data"], paced(), 1).engine("with-data").state().clone();
     let mut net = Net::joined(&[], paced());

@@ -77,7 +77,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials the seeds that are not in backoff: all of them while this node is alone, and otherwise those
-    /// that do not lead to an active member.
+    /// that do not lead to another active member.
     ///
     /// If all nodes restart during a partition, the seeds are the only way for the two sides to reconnect.
     pub(in crate::engine) fn dial_seeds(&mut self, now: Instant) {
@@ -92,8 +92,7 @@ impl<S: State> Engine<S> {
         let members = self.membership.list();
         let due = self.seeds.due_for_dial(now).filter(|seed| {
             let found = seed.last_responder.as_ref().is_some_and(|id| members.is_active(id));
-            let is_there = |member: &Member| member.address.as_ref() == Some(&seed.address);
-            alone || !(found || members.iter().any(|member| member.status.is_active() && is_there(member)))
+            alone || !(found || self.is_member_address(&seed.address))
         });
         let due: Vec<_> = due.map(|seed| seed.address.clone()).collect();
         for address in due {

@@ -139,7 +139,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if another active member has this address. Such a seed is not dialled.
-    fn is_member_address(&self, address: &Address) -> bool {
+    pub(in crate::engine) fn is_member_address(&self, address: &Address) -> bool {
         let mut others =
             self.members().iter().filter(|member| member.id != self.config.id && member.status.is_active());
         others.any(|member| member.address.as_ref() == Some(address))
