@@ -85,6 +85,8 @@ struct MemberList {
     bucket_hashes: Vec<u32>,
     /// Hash of the records that are down, except those of light clients.
     down_members_hash: u32,
+    /// Hash of the accusers of all suspects, which the other hashes omit. It only helps a pool to find an equal list.
+    accusers_hash: u64,
 }
 
 impl Members {
@@ -282,7 +284,7 @@ impl Members {
         if Arc::strong_count(&self.0) > 1 || Arc::weak_count(&self.0) > 0 {
             return;
         }
-        let hash = self.0.live_members_hash.0 ^ u64::from(self.0.down_members_hash);
+        let hash = self.0.live_members_hash.0 ^ u64::from(self.0.down_members_hash) ^ self.0.accusers_hash;
         pool.recent_lists.resize(POOLED_LISTS_MAX, Weak::new());
         let slot = &mut pool.recent_lists[(hash % POOLED_LISTS_MAX as u64) as usize];
         match slot.upgrade() {
@@ -401,6 +403,9 @@ impl MemberList {
     }
 
     fn toggle_record_in_hashes(&mut self, at: usize) {
+        for accuser in &self.records[at].accusers {
+            self.accusers_hash ^= hash::chain(self.record_hashes[at], accuser.table_hash());
+        }
         if !self.records[at].status.is_gone() {
             let hash = self.record_hashes[at];
             self.live_members_hash.toggle(hash);

@@ -145,6 +145,18 @@ fn only_equal_lists_are_shared() {
 }
 
 #[test]
+fn lists_that_differ_only_in_accusers_are_each_shared() {
+    let mut pool = MemberMap::default();
+    let lists = ["x", "y", "x", "y"].map(|accuser| {
+        let mut list: Members = [suspect("a", accuser)].into_iter().collect();
+        list.intern_list(&mut pool);
+        list
+    });
+    assert!(Arc::ptr_eq(&lists[0].0, &lists[2].0));
+    assert!(Arc::ptr_eq(&lists[1].0, &lists[3].0));
+}
+
+#[test]
 fn clone_is_unaffected_by_later_changes() {
     let mut list: Members = [member("a", 1, Status::Alive)].into_iter().collect();
     let copy = list.clone();
