@@ -11,7 +11,16 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 /// Maximum cluster size that the Lab can simulate and draw interactively.
-pub const NODES_MAX: u32 = 1_000;
+pub const NODES_MAX: u32 = 10_000;
+
+/// Maximum size of a cluster that is cheap to simulate. A larger one starts only after a confirmation, keeps no snapshots
+/// besides its start, and is never simulated a second time unasked.
+pub const ORDINARY_NODES_MAX: u32 = 1_000;
+
+/// Returns `true` if a cluster has more than [`ORDINARY_NODES_MAX`] nodes.
+pub fn is_large(nodes: u32) -> bool {
+    nodes > ORDINARY_NODES_MAX
+}
 
 /// A numeric field of the setup form. Append new variants, because shared Lab URLs encode the variant index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -36,7 +45,7 @@ pub struct Spec {
     pub label: &'static str,
     /// The unit shown next to the field, such as "ms"; empty for a plain count.
     pub unit: &'static str,
-    /// The word that follows the allowed range in an error message, as in "1 to 1,000 nodes".
+    /// The word that follows the allowed range in an error message, as in "1 to 10,000 nodes".
     noun: &'static str,
     /// The factor that converts the entered number to the stored integer. If it exceeds 1, the user can enter
     /// fractions.
@@ -283,7 +292,13 @@ impl Setup {
 
     /// Parses a field and converts it to its stored unit, or returns an error that states the allowed range.
     pub fn value(&self, field: Field) -> Result<u64, String> {
+        self.value_up_to(field, u64::MAX)
+    }
+
+    /// Like [`Self::value`], but also rejects a stored value above `limit`.
+    pub fn value_up_to(&self, field: Field, limit: u64) -> Result<u64, String> {
         let Spec { noun, scale, values, .. } = field.spec(self.limiter);
+        let values = *values.start()..=limit.min(*values.end());
         let text = self.text(field).trim();
         let ends = [*values.start(), *values.end()];
         let (value, [low, high]) = if scale == 1 {
@@ -399,8 +414,8 @@ mod tests {
 
     #[test]
     fn field_values_yield_scenario_or_error() {
-        for text in ["0", "1001", "-1", "", "many", "1.5", "99999999999999999999"] {
-            check(Field::Nodes, text, Err("1 to 1,000 nodes"));
+        for text in ["0", "10001", "-1", "", "many", "1.5", "99999999999999999999"] {
+            check(Field::Nodes, text, Err("1 to 10,000 nodes"));
         }
         check(Field::Nodes, " 7 ", Ok(()));
         check(Field::Fanout, "0", Ok(()));

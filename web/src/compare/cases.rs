@@ -6,7 +6,7 @@ use crate::draw::broadcast_tree::BroadcastTree;
 use crate::format::{counted, span};
 use crate::packed::{pack, unpack};
 use crate::protocol::{Operation, TimedOperation};
-use crate::setup::{Errors, Field, Setup};
+use crate::setup::{Errors, Field, ORDINARY_NODES_MAX, Setup};
 use crate::worker::batch::Plan;
 use rumormill_core::{Mode, Strategy};
 
@@ -129,6 +129,9 @@ impl Case {
 
 /// Returns a simulation plan for each strategy and fault case, grouped by strategy.
 pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
+    if let Err(why) = setup.value_up_to(Field::Nodes, ORDINARY_NODES_MAX.into()) {
+        return Err(Errors::from_iter([(Field::Nodes, why)]));
+    }
     STRATEGIES.into_iter().flat_map(|strategy| Case::ALL.map(|case| case.plan(setup, strategy))).collect()
 }
 
@@ -239,6 +242,8 @@ mod tests {
         assert_eq!(read(""), (Setup::default(), false));
         assert_eq!(read(&write(&setup)[..40]), (Setup::default(), true));
         assert_eq!(plans(&setup).map(|plans| plans.len()), Ok(16));
+        let errors = plans(&setup.clone().with(Field::Nodes, "1001")).expect_err("the cluster is too large");
+        assert!(errors[&Field::Nodes].contains("1 to 1,000 nodes"));
         let errors = plans(&setup.with(Field::Nodes, "many")).expect_err("the node count is not a number");
         assert_eq!(errors.keys().collect::<Vec<_>>(), [&Field::Nodes]);
     }

@@ -170,21 +170,38 @@ impl Lab {
             _ => {}
         }
         // Start playing the new simulation automatically, unless the user prefers reduced motion.
+        let may_play = !self.driver.reduced_motion;
+        let plays_script = match action {
+            Action::Preset(_) | Action::StartOver => may_play,
+            // A link opens at its own time.
+            Action::ConfirmStart => may_play && !self.sim.is_linked(),
+            _ => false,
+        };
         let plays_from_us = match &action {
-            _ if self.driver.reduced_motion => None,
-            Action::Preset(_) | Action::StartOver => Some(0),
-            Action::TakeOver(handoff) if handoff.model_description.is_none() => Some(handoff.from_us),
+            Action::TakeOver(handoff) if may_play && handoff.model_description.is_none() => {
+                Some(handoff.from_us)
+            }
             _ => None,
         };
         let is_embedded_link = matches!(action, Action::OpenLink(Ok(_))) && page::is_embedded();
         let drops_message = matches!(action, Action::DropNext);
+        let previous_run = self.sim.viewer.run;
+        let was_large = self.sim.is_large();
         let mut commands = self.sim.dispatch(action);
+        let is_new_run = self.sim.viewer.run != previous_run;
+        if is_new_run && (was_large || self.sim.is_large() || self.driver.error.is_some()) {
+            // WebAssembly never returns memory, so only a new worker frees that of the previous run.
+            self.driver.start_worker();
+            self.theory = None;
+        }
         if drops_message {
             commands.extend(self.sim.drop_next(&self.driver.frame));
         }
         if is_embedded_link {
             self.sim.link_note.take_if(|note| matches!(note, LinkNote::Opened(_)));
             self.sim.play_link();
+        } else if plays_script {
+            self.sim.play_from_first_write();
         } else if let Some(from_us) = plays_from_us {
             self.sim.viewer.play_from(from_us);
         }
@@ -239,8 +256,8 @@ impl Lab {
 
     fn update_url(&mut self, ctx: &Context<Self>) {
         // A shared simulation stays in the URL until another one starts.
-        let is_linked = self.sim.linked_run == Some(self.sim.viewer.run);
-        let base = if is_linked { self.url.query.to_string() } else { link::without(&self.url.query) };
+        let base =
+            if self.sim.is_linked() { self.url.query.to_string() } else { link::without(&self.url.query) };
         let view_query = self.sim.viewer.view_query();
         self.url.write(&view_query, &base, &ctx.props().on_query);
     }

@@ -334,7 +334,7 @@ mod tests {
         assert!(refused("v=2&run=").contains("corrupt"));
         let mut broken = shared();
         broken.recipe.setup = broken.recipe.setup.with(Field::Nodes, "90000");
-        assert!(refused(&written(&broken)).contains("1 to 1,000 nodes"));
+        assert!(refused(&written(&broken)).contains("1 to 10,000 nodes"));
     }
 
     /// A link created when this format version was introduced.

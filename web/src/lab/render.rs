@@ -7,7 +7,7 @@ use super::model::state::Simulation;
 use super::panel::help::HELP;
 use super::panel::home_panel::HomePanel;
 use super::panel::node_actions::{node_actions, row_actions};
-use super::panel::run_controls::{branches, link_note, preset_selector, zones};
+use super::panel::run_controls::{branches, link_note, preset_selector, start_confirmation, zones};
 use super::panel::settings_panel::SettingsPanel;
 use super::panel::sweep::Sweep;
 use crate::format::nodes;
@@ -23,7 +23,7 @@ const LABELS: Labels = Labels {
     share_button: "Share",
     share_tooltip: "Share a link to this run, or export it",
     failure_title: "Simulation failed",
-    failure_advice: None,
+    failure_advice: Some("The browser may have run out of memory. Try fewer nodes."),
     help: HELP,
 };
 
@@ -31,9 +31,10 @@ impl Lab {
     pub(super) fn render(&self, ctx: &Context<Self>) -> Html {
         let sim = &self.sim;
         let on = &ctx.link().callback(Msg::Action);
-        let notices = match &sim.link_note {
-            Some(note) => link_note(note, sim.viewer.playback.seeking_link, on),
-            None => Html::default(),
+        let notices = match (sim.memory_warning(), &sim.link_note) {
+            (Some(warning), _) => start_confirmation(warning, on),
+            (None, Some(note)) => link_note(note, sim.viewer.playback.seeking_link, on),
+            (None, None) => Html::default(),
         };
         let slots = Slots {
             summary: summary(sim),
@@ -120,6 +121,9 @@ fn summary(sim: &Simulation) -> String {
 /// Returns the hint shown on the cluster diagram: how to start playback, the state of the simulated service,
 /// or what to try next in the default preset.
 fn hint(sim: &Simulation) -> Option<String> {
+    if sim.viewer.is_held {
+        return None;
+    }
     if sim.viewer.is_fresh() && sim.viewer.playback.is_idle() {
         return Some(PAUSED_HINT.to_owned());
     }
@@ -131,5 +135,5 @@ fn hint(sim: &Simulation) -> Option<String> {
             sim.viewer.nodes()
         ));
     }
-    guide(sim)
+    sim.hops_hint().or_else(|| guide(sim))
 }

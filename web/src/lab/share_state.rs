@@ -14,6 +14,8 @@ pub(super) struct Sharing {
     pub(super) link: AttrValue,
     pub(super) link_error: Option<AttrValue>,
     pub(super) hash: Option<Result<u64, AttrValue>>,
+    /// Whether the cluster is too large to be simulated again only for its hash.
+    pub(super) omits_hash: bool,
     pub(super) tracing: bool,
     /// The error message, if the last attempt to download an exported file failed.
     pub(super) download_error: Option<AttrValue>,

@@ -62,7 +62,11 @@ impl Lab {
             Err(why) => sharing.link_error = Some(why.into()),
         }
         sharing.record = Some(Rc::new(record));
-        self.rerun(ctx, false);
+        if self.sim.is_large() {
+            sharing.omits_hash = true;
+        } else {
+            self.rerun(ctx, false);
+        }
     }
 
     fn copy(&mut self, ctx: &Context<Self>, field: &'static str) {
@@ -179,7 +183,10 @@ impl Lab {
     pub(super) fn share_dialog(&self, ctx: &Context<Self>) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
         let on = ctx.link().callback(|intent| Msg::Share(ShareMsg::Intent(intent)));
-        let hint = format!("{} Recording: all events as JSON Lines, for Replay.", export::HINT);
+        let mut hint = format!("{} Recording: all events as JSON Lines, for Replay.", export::HINT);
+        if self.sim.is_large() {
+            hint.push_str(" It runs the simulation a second time, which doubles the memory.");
+        }
         let mut files = export::offers(&self.sim.viewer, sharing.record.as_deref());
         files.push(match sharing.tracing {
             true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
@@ -246,6 +253,9 @@ fn length(sharing: &Sharing) -> Html {
 
 fn hash(sharing: &Sharing) -> String {
     match &sharing.hash {
+        None if sharing.omits_hash => {
+            "The page computes no trace hash for a cluster of this size.".to_owned()
+        }
         None => "Computing the trace hash…".to_owned(),
         Some(Ok(hash)) => format!("Trace hash {hash:016x}"),
         Some(Err(why)) => format!("Failed to compute the trace hash: {why}"),

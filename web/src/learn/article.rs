@@ -138,9 +138,9 @@ fn ending() -> Html {
     };
     html! {
         <section>
-            <h2>{ "What happens with a thousand nodes?" }</h2>
+            <h2>{ "What happens with ten thousand nodes?" }</h2>
             <p>
-                { "By default, a write reaches them in about three hops. Each figure ran Rumormill’s real engine in slow motion, on a \
+                { "By default, a write reaches them in about five hops. Each figure ran Rumormill’s real engine in slow motion, on a \
                    simulated network on which a message takes 100 ms. The simulator runs the same engine on larger clusters. There you \
                    can lose packets, inspect any message, and rewind to change what happened." }
             </p>

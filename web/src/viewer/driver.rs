@@ -158,6 +158,9 @@ impl Driver {
 
     /// Sends `commands` to the worker. If that leaves the worker idle, sends any pending seek.
     pub fn send(&mut self, viewer: &mut Viewer, commands: Vec<Command>) {
+        if viewer.is_held {
+            return;
+        }
         for command in commands {
             self.send_request(&Request::new(command, viewer.report_options()));
         }

@@ -52,11 +52,13 @@ impl Driver {
     pub(super) fn on_animation_frame(&mut self, viewer: &mut Viewer, overlay: &Overlay, at_ms: f64) {
         let started_ms = now_ms();
         self.pace.frame(at_ms, self.speed(viewer));
-        self.send_seek(viewer);
-        if self.is_idle()
-            && let Some(request) = self.next_request(viewer, at_ms)
-        {
-            self.send_request(&request);
+        if !viewer.is_held {
+            self.send_seek(viewer);
+            if self.is_idle()
+                && let Some(request) = self.next_request(viewer, at_ms)
+            {
+                self.send_request(&request);
+            }
         }
         let options = self.paint_options(viewer, overlay);
         self.canvases.paint(viewer, &self.frame, &options);
@@ -96,9 +98,13 @@ impl Driver {
             Some(target_us) => target_us,
             None => self.pace.take(viewer.latest.now_us)?,
         };
-        self.requested_us = to_us.saturating_sub(viewer.latest.now_us);
         let options =
             if self.pace.wants_text(at_ms) { viewer.report_options() } else { viewer.frame_options() };
+        if viewer.playback.is_skipping() {
+            self.requested_us = 0;
+            return Some(Request::new(PlaybackCommand::Seek { to_us }, options));
+        }
+        self.requested_us = to_us.saturating_sub(viewer.latest.now_us);
         Some(Request::new(PlaybackCommand::Advance { to_us }, options))
     }
 }

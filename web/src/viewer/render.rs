@@ -4,6 +4,7 @@ use super::driver::{Driver, DriverEvent, ViewerMsg};
 use super::model::action::{Side, ViewAction};
 use super::model::announce::{announcement, status};
 use super::model::state::Viewer;
+use super::model::wait::Wait;
 use super::panel::events_panel::events;
 use super::panel::help::{SourceHelp, help};
 use super::panel::inspector::inspector;
@@ -87,7 +88,7 @@ impl Driver {
             <div class="lab" data-testid={labels.testid}
                 data-playing={view.playback.playing.to_string()} data-run={view.run.to_string()}>
                 <SourceBar badge={labels.badge} facts={slots.summary} status={status.clone()} {tone}>
-                    <Button label={labels.share_button} icon={IconName::Share} testid="share-open" title={labels.share_tooltip}
+                    <Button label={labels.share_button} icon={IconName::Share} testid="share-open" title={labels.share_tooltip} disabled={view.is_held}
                         onclick={self.on_message.reform(|()| ViewerMsg::Share(Intent::Open))} />
                     <Button label="Help" icon={IconName::Help} icon_only=true
                         kind={ButtonKind::Quiet} shortcut="?" testid="help-open"
@@ -124,6 +125,8 @@ impl Driver {
                         }
                         <Button label="Restart" testid="failed-again" onclick={self.on_message.reform(|()| ViewerMsg::Restart)} />
                     </Notice>
+                } else if let Some(wait) = view.wait(!self.is_idle()) {
+                    { progress(wait) }
                 }
                 { source_notices }
                 if let Some(why) = &view.rejection {
@@ -176,6 +179,16 @@ impl Driver {
                 { text }
             </p>
         }
+    }
+}
+
+/// Renders a progress bar. The style sheet reveals it after a delay, so that a short wait shows nothing.
+fn progress(wait: Wait) -> Html {
+    html! {
+        <label class="wait" data-testid="wait">
+            { wait.label }
+            <progress max="100" value={wait.percent.map(|percent| percent.to_string())} />
+        </label>
     }
 }
 

@@ -37,6 +37,8 @@ pub enum Action {
     Edit(Edit),
     /// Starts a new simulation with the values in the settings panel.
     NewRun,
+    /// Starts the large cluster that is waiting for a confirmation.
+    ConfirmStart,
     /// Restarts the simulation with only its scripted operations, discarding those that the user applied.
     StartOver,
     /// Starts a new simulation with another random seed.

@@ -92,7 +92,7 @@ impl Simulation {
         self.start()
     }
 
-    /// Applies new values from the settings panel. If the simulation is still paused at its start, it
+    /// Applies new values from the settings panel. If the simulation is still waiting at its start, it
     /// restarts with them. Otherwise only the gossip and network settings are applied to the running cluster.
     pub(crate) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.settings.changed |= setup != self.settings.setup;
@@ -106,7 +106,7 @@ impl Simulation {
         };
         self.settings.errors.clear();
         self.settings.history.record(&self.settings.setup);
-        if self.viewer.is_fresh() && !self.viewer.playback.playing {
+        if self.viewer.is_held || (self.viewer.is_fresh() && !self.viewer.playback.playing) {
             return self.start();
         }
         let Some(Source::Simulation(scenario)) = &mut self.viewer.source else { return self.start() };
@@ -139,14 +139,12 @@ impl Simulation {
         self.viewer.open(self.viewer.run + 1, source, view_kind);
         let script = self.script_for(scenario.nodes);
         self.settings.history.start_run(&self.settings.setup);
-        vec![
-            SimCommand::Start {
-                run: self.viewer.run,
-                scenario: Box::new(scenario),
-                script,
-                is_seekable: true,
-            }
-            .into(),
-        ]
+        let start = SimCommand::Start {
+            run: self.viewer.run,
+            scenario: Box::new(scenario),
+            script,
+            is_seekable: true,
+        };
+        self.start_or_hold(start.into())
     }
 }

@@ -9,6 +9,7 @@ pub mod guide;
 pub mod keys;
 pub mod loading;
 pub mod presets;
+mod large_run;
 pub mod state;
 pub(crate) mod setup_history;
 #[cfg(test)]

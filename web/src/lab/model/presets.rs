@@ -48,6 +48,7 @@ fn build_presets() -> Vec<Preset> {
         rollout(),
         mass_restart(),
         thousand(),
+        ten_thousand(),
     ]
 }
 
@@ -394,7 +395,21 @@ fn thousand() -> Preset {
             "thousand",
             "1,000 nodes",
             "The full protocol on 1,000 nodes. Each node receives the write once, so the broadcast \
-             takes 999 messages and 3 hops. Ten times as many nodes add one hop.",
+             takes 999 messages and 3 hops. Ten times as many nodes add only two more.",
+        )
+    }
+}
+
+fn ten_thousand() -> Preset {
+    Preset {
+        setup: steady(Strategy::Hybrid, "10000"),
+        script: vec![write(1_000, 0, "color", "green")],
+        speed: SLOW,
+        ..preset(
+            "ten-thousand",
+            "10,000 nodes",
+            "Ten thousand real engines. They first open their links, and then one of them writes. A write \
+             takes 2 hops among 50 nodes, 3 among 1,000, and 5 here.",
         )
     }
 }

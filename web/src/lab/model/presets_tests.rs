@@ -6,6 +6,7 @@ use crate::protocol::{
     Arrival, Frame, MatrixCell, PlaybackCommand, Report, ReportOptions, Request, SimCommand, Text, ViewData,
     ViewRequest,
 };
+use crate::setup::is_large;
 use crate::worker::simulation::worker::SimWorker;
 use rumormill_core::Status;
 
@@ -32,6 +33,11 @@ fn every_preset_runs_with_valid_actions() {
     for preset in all() {
         assert_eq!(find(preset.name), Some(preset));
         let acts = preset.script.len();
+        let mut preset = preset.clone();
+        // Only the nightly browser test plays a large preset at its full size.
+        if is_large(preset.setup.scenario().expect("presets are valid").nodes) {
+            preset.setup = preset.setup.with(Field::Nodes, "100");
+        }
         let frame = played(preset.clone(), 3);
         assert!(frame.rejection.is_none(), "{}", preset.name);
         assert!(!frame.applied_operations.is_empty(), "{}", preset.name);

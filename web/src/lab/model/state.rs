@@ -4,6 +4,7 @@
 use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
+use crate::protocol::operation::is_write;
 use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::apply_frame::FrameSink;
@@ -14,6 +15,9 @@ use crate::worker::batch::Plan;
 /// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
 /// preset's write at 0.5 s.
 const SHOW_FROM_US: u64 = 400_000;
+
+/// The simulated time that a preset shows before its first write.
+const LEAD_US: u64 = 20_000;
 
 /// The name used in place of a preset name if the simulation does not come from a preset.
 pub(crate) const OWN: &str = "Custom setup";
@@ -40,6 +44,8 @@ pub struct Simulation {
     /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
     pub form: Form,
+    /// The command that starts a large cluster, until the user has confirmed it.
+    pub(super) held_start: Option<Command>,
 }
 
 /// The state of the settings panel.
@@ -91,6 +97,7 @@ impl Simulation {
             Action::TakeOver(handoff) => return self.take_over(*handoff),
             Action::Edit(edit) => return self.set_up(self.settings.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
+            Action::ConfirmStart => return self.confirm_start(),
             Action::NewSeed(seed) => {
                 self.settings.setup = self.settings.setup.clone().with(Field::Seed, seed.to_string());
                 return self.start();
@@ -159,8 +166,11 @@ impl Simulation {
         needs_render
     }
 
-    /// Returns the parameters for repeating the current simulation with many random seeds.
+    /// Returns the parameters for repeating the current simulation with many random seeds, unless the cluster is large.
     pub fn plan(&self) -> Option<Plan> {
+        if self.is_large() {
+            return None;
+        }
         let scenario = self.viewer.scenario()?;
         Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
     }
@@ -180,11 +190,24 @@ impl Simulation {
             .is_some_and(|requested| Some(requested) != self.viewer.scenario().map(|s| (s.nodes, s.seed)))
     }
 
+    /// Returns `true` if the current simulation was opened from a shared URL.
+    pub fn is_linked(&self) -> bool {
+        self.linked_run == Some(self.viewer.run)
+    }
+
     /// Plays the default preset automatically, from just before its scripted write until that write has
     /// reached all nodes.
     pub fn begin_autoplay(&mut self) {
         self.viewer.play_from(SHOW_FROM_US);
         self.viewer.playback.is_autoplay = true;
+    }
+
+    /// Plays a new run. A preset passes the time before its first write at full speed.
+    pub fn play_from_first_write(&mut self) {
+        let is_preset = !self.origin.preset.is_empty() && !self.origin.script_is_exact;
+        let writes = self.origin.script.iter().filter(|timed| is_preset && is_write(&timed.operation));
+        let first_us = writes.map(|timed| timed.at_us).min().unwrap_or(0);
+        self.viewer.play_from(first_us.saturating_sub(LEAD_US));
     }
 
     /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,

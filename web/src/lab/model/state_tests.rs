@@ -158,7 +158,7 @@ fn setup_change_at_start_creates_new_run() {
         (2, 12, true)
     );
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
-    assert!(pair.sim.settings.errors[&Field::Nodes].contains("1 to 1,000"));
+    assert!(pair.sim.settings.errors[&Field::Nodes].contains("1 to 10,000"));
     assert_eq!(pair.sim.viewer.latest.spread.up, 12, "the last valid run remains");
     pair.dispatch(Action::NewRun);
     assert_eq!(pair.sim.viewer.run, 2, "an invalid setup does not start a run");

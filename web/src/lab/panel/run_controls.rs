@@ -1,4 +1,4 @@
-//! The controls that choose the preset, the zones and the branch, and the notice for a shared link.
+//! The controls that choose the preset, the zones and the branch, and the notices for a large cluster and a shared link.
 
 use crate::format::{counted, group};
 use crate::lab::model::action::Action;
@@ -11,7 +11,7 @@ use crate::viewer::model::time_scale::branch_label;
 use yew::prelude::*;
 
 /// The presets that the selector lists first.
-const COMMON: [&str; 6] = ["rollout", "first-rumor", "partition", "loss", "nat", "thousand"];
+const COMMON: [&str; 7] = ["rollout", "first-rumor", "partition", "loss", "nat", "thousand", "ten-thousand"];
 
 /// Renders the preset selector.
 pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
@@ -64,6 +64,15 @@ pub(crate) fn branches(sim: &Simulation, on: &Callback<Action>) -> Html {
                 { for (0..).zip(&sim.viewer.latest.branches).map(button) }
             </div>
         }
+    }
+}
+
+pub(crate) fn start_confirmation(warning: String, on: &Callback<Action>) -> Html {
+    html! {
+        <Notice tone={Tone::Warn} title="Large cluster" testid="large-run">
+            <p>{ warning }</p>
+            <Button label="Start" kind={ButtonKind::Primary} testid="large-run-start" onclick={on.reform(|()| Action::ConfirmStart)} />
+        </Notice>
     }
 }
 

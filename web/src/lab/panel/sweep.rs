@@ -3,7 +3,8 @@
 //! the write.
 
 use crate::browser::page;
-use crate::format::span;
+use crate::format::{nodes, span};
+use crate::setup::ORDINARY_NODES_MAX;
 use crate::ui::{Button, ButtonKind};
 use crate::worker::batch::band::{Band, RUNS, band};
 use crate::worker::batch::plan::Plan;
@@ -141,6 +142,9 @@ impl Sweep {
     fn summary(&self, ctx: &Context<Self>, done: u64, all: u64, sweeping: bool) -> Html {
         if let Some(why) = &self.failed {
             return html! { <span class="field-error" role="alert">{ format!("Sweep failed: {why}") }</span> };
+        }
+        if ctx.props().plan.is_none() {
+            return html! { <span class="muted">{ format!("A sweep needs a run with at most {}.", nodes(ORDINARY_NODES_MAX)) }</span> };
         }
         let waits = sweeping && ctx.props().playing && self.cores <= 2;
         let rest = if waits { ", paused during playback" } else { "" };

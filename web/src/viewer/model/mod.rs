@@ -19,3 +19,4 @@ pub mod time_scale;
 pub mod views;
 pub mod zones;
 pub mod zoom;
+pub mod wait;

@@ -33,6 +33,11 @@ impl Playback {
         *self = Self { speed: self.speed, slow_motion: self.slow_motion, zoom: self.zoom, ..Self::default() };
     }
 
+    /// Returns `true` if the worker is passing, at full speed, the time before playback starts.
+    pub fn is_skipping(&self) -> bool {
+        self.playing && self.target_us.is_some()
+    }
+
     /// Returns `true` if playback is paused and the worker has no time left to reach.
     pub fn is_idle(&self) -> bool {
         !self.playing && self.target_us.is_none()

@@ -40,6 +40,8 @@ pub struct Viewer {
     pub latest: Latest,
     /// The error message that explains why the user's last action was rejected.
     pub rejection: Option<String>,
+    /// Whether the source waits for the user's confirmation. Until then, the worker receives no request.
+    pub is_held: bool,
 }
 
 /// A description of the cluster that the worker plays.
@@ -98,6 +100,7 @@ impl Default for Viewer {
             display: Display { window_us: WINDOWS[1].0, stride: 1, ..Display::default() },
             latest: Latest { partition_sides: 1, ..Latest::default() },
             rejection: None,
+            is_held: false,
         }
     }
 }
@@ -114,6 +117,7 @@ impl Viewer {
         self.source = Some(source);
         self.run = run;
         self.rejection = None;
+        self.is_held = false;
         self.playback.pause();
         self.playback.zoom = None;
 
@@ -136,6 +140,12 @@ impl Viewer {
         self.latest.suspect = None;
         self.latest.log = Log::default();
         self.latest.series = Series::default();
+    }
+
+    /// Makes the source that has just been opened wait for a confirmation, and removes the figures of the previous one.
+    pub fn hold(&mut self) {
+        self.is_held = true;
+        self.latest = Self::default().latest;
     }
 
     /// Returns `true` if a simulation or recording is open.
@@ -215,6 +225,7 @@ impl Viewer {
     pub fn cluster_status(&self) -> ClusterStatus {
         match () {
             () if !self.has_run() => ClusterStatus::Nothing,
+            () if self.is_held => ClusterStatus::Held,
             () if self.latest.run == self.run => ClusterStatus::of(&self.latest.spread),
             // The worker has not reported on this simulation yet, or failed to start it.
             () if self.rejection.is_none() => ClusterStatus::Starting,

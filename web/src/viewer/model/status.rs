@@ -9,6 +9,8 @@ use crate::ui::Tone;
 pub enum ClusterStatus {
     /// No simulation is running and no recording is open.
     Nothing,
+    /// The simulation waits for the user's confirmation.
+    Held,
     /// The worker is still starting the simulation.
     Starting,
     AllDown,
@@ -49,7 +51,7 @@ impl ClusterStatus {
         let words = self.base_label(spread);
         match spread.paths_cut {
             0 => words,
-            _ if matches!(self, Self::Nothing | Self::Starting) => words,
+            _ if matches!(self, Self::Nothing | Self::Held | Self::Starting) => words,
             count => format!("{words}, {}", blocked_paths_label(count)),
         }
     }
@@ -59,6 +61,7 @@ impl ClusterStatus {
         let up = group(u64::from(spread.up));
         match self {
             Self::Nothing => "No run".to_owned(),
+            Self::Held => "Not started".to_owned(),
             Self::Starting => "Starting…".to_owned(),
             Self::AllDown => "No node is running".to_owned(),
             Self::Quiet => "No writes yet".to_owned(),
@@ -77,6 +80,7 @@ impl ClusterStatus {
     pub fn explanation(self) -> &'static str {
         match self {
             Self::Nothing => "There is no cluster.",
+            Self::Held => "A cluster of this size starts only after you confirm it.",
             Self::Starting => "The nodes are starting.",
             Self::AllDown => "Every node has crashed or left. Restart one.",
             Self::Quiet => "Nothing has been written, so all stores are empty.",
@@ -99,7 +103,7 @@ impl ClusterStatus {
 
     pub fn tone(self) -> Tone {
         match self {
-            Self::Nothing | Self::Starting | Self::Quiet => Tone::Still,
+            Self::Nothing | Self::Held | Self::Starting | Self::Quiet => Tone::Still,
             Self::Spreading | Self::Settling => Tone::Busy,
             Self::Converged => Tone::Good,
             Self::Partitioned => Tone::Warn,

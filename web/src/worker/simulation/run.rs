@@ -169,17 +169,19 @@ impl Run {
     }
 
     /// Estimates the size in bytes of a snapshot of this run, excluding nodes whose memory is shared with
-    /// `beside`. It counts nodes, store entries, links and messages. The constants are scaled down from
-    /// measurements of a native build with a thousand nodes (4.8 KB, 3 KB and 1 KB), because pointers in
-    /// wasm32 are half as wide.
+    /// `beside`. It counts nodes, store entries, links and messages. The constants are rounded measurements, for the
+    /// narrower pointers of wasm32.
     pub(super) fn weight_bytes(&self, beside: Option<&Self>) -> u64 {
-        let node =
-            |view: NodeView<'_>| 3_500 + 1_500 * view.engine.map_or(0, |engine| engine.state().len() as u64);
+        let links = |view: NodeView<'_>| view.engine.map_or(0, |engine| u64::from(engine.link_count()));
+        let entries = |view: NodeView<'_>| view.engine.map_or(0, |engine| engine.state().len() as u64);
+        let node = |view: NodeView<'_>| 3_500 + 1_500 * entries(view) + 800 * links(view);
         let own: u64 = match beside {
             Some(beside) => self.sim.unshared(&beside.sim).map(node).sum(),
             None => self.sim.iter().map(node).sum(),
         };
-        own + 800 * u64::from(self.sim.nodes()) + self.sim.landed_bytes()
+        // Each snapshot has its own copy of the simulated network.
+        let network: u64 = self.sim.iter().map(|view| 800 + 100 * links(view)).sum();
+        own + network + self.sim.landed_bytes()
     }
 }
 

@@ -7,13 +7,18 @@
 use crate::protocol::operation::{is_write, name};
 use crate::protocol::series::Series;
 use crate::protocol::{Branch, Operation, Sample, TimedOperation};
+use crate::setup::is_large;
 use crate::worker::simulation::run::{Moment, Run};
 use rumormill_core::{TraceRecord, sort::sort_by};
 use rumormill_sim::Scenario;
 
-/// The number of simulation events between snapshots. A seek restores a snapshot and simulates forward from
-/// it, so on average it replays half this many events.
+/// Minimum number of simulation events between snapshots. A seek restores a snapshot and simulates forward from
+/// it, so on average it replays half the spacing.
 const SPACING_EVENTS: u64 = 1_000;
+
+/// The number of events between snapshots for each node. A snapshot copies the links of all nodes, so with a fixed spacing a
+/// cluster of hundreds would spend most of its time on copies.
+const SPACING_EVENTS_PER_NODE: u64 = 25;
 
 /// The memory budget for snapshots if the device's memory is unknown, sized for a small computer. Usage is
 /// estimated by [`Run::weight_bytes`], which counts shared data once.
@@ -89,6 +94,10 @@ pub(super) struct PendingUpdates {
 /// Returns how many bytes snapshots may use on a device with `memory_bytes` of memory.
 pub(super) fn snapshot_budget(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.map_or(KEPT_BYTES, |bytes| (bytes / KEPT_PART).min(KEPT_BYTES_MAX))
+}
+
+fn spacing_events(nodes: u32) -> u64 {
+    SPACING_EVENTS.max(SPACING_EVENTS_PER_NODE * u64::from(nodes))
 }
 
 /// All alternative histories of a simulation, and the current playback position in one of them.
@@ -475,7 +484,9 @@ impl Timeline {
     }
 
     fn keep_if_due(&mut self) {
-        if self.budget_bytes == 0 {
+        let nodes = self.run.sim.nodes();
+        // One more snapshot would double the memory of a large cluster.
+        if self.budget_bytes == 0 || is_large(nodes) {
             return;
         }
         let now = self.run.moment();
@@ -484,7 +495,7 @@ impl Timeline {
         // Measure the distance to the next snapshot from the last one, even if that one was discarded for
         // lack of memory. Otherwise a snapshot that does not fit would be taken and discarded repeatedly.
         let last = if self.events_at_discard <= now.events { last.max(self.events_at_discard) } else { last };
-        if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
+        if now.events >= last + spacing_events(nodes) && self.run.is_between_times() {
             self.take_snapshot();
         }
     }

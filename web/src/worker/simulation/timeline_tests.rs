@@ -152,9 +152,10 @@ fn records_are_resent_from_seek_point() {
 #[test]
 fn snapshots_are_bounded_and_dense_near_position() {
     let divisor = if is_nightly() { 1 } else { 4 };
-    let budget = KEPT_BYTES / u64::from(divisor * divisor);
-    let mut timeline = timeline(400 / divisor, vec![]).with_budget(budget);
-    for second in 1..=120 {
+    let nodes = 400 / divisor;
+    let budget = u64::from(nodes) * 1_000_000;
+    let mut timeline = timeline(nodes, vec![]).with_budget(budget);
+    for second in 1..=300 {
         play(&mut timeline, second * 1_000_000);
     }
     let (snapshots, bytes) = timeline.snapshot_usage();
@@ -164,7 +165,7 @@ fn snapshots_are_bounded_and_dense_near_position() {
     let events: Vec<u64> = timeline.snapshots.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
     assert_eq!(events[0], 0, "the start is kept");
-    assert!(end - events[snapshots - 1] <= 2 * SPACING_EVENTS, "{events:?} of {end}");
+    assert!(end - events[snapshots - 1] <= 2 * spacing_events(nodes), "{events:?} of {end}");
     let gap = events.windows(2).map(|pair| pair[1] - pair[0]).max();
     assert!(gap <= Some(end / 4), "{events:?} of {end}");
 }
@@ -174,6 +175,16 @@ fn snapshot_budget_follows_device_memory() {
     assert_eq!(snapshot_budget(None), KEPT_BYTES);
     assert_eq!(snapshot_budget(Some(2_400_000_000)), 200_000_000, "a small device has a smaller budget");
     assert_eq!(snapshot_budget(Some(64_000_000_000)), KEPT_BYTES_MAX);
+}
+
+#[test]
+fn large_cluster_keeps_only_its_start_and_still_seeks_back() {
+    let mut timeline = timeline(1_001, vec![]);
+    play(&mut timeline, 400_000);
+    assert!(timeline.run.moment().events > spacing_events(1_001));
+    assert_eq!(timeline.snapshots_taken, 1);
+    assert!(timeline.seek(1_000, || false));
+    assert_eq!(timeline.run.now_us(), 1_000);
 }
 
 #[test]
@@ -188,7 +199,7 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
     assert!(events > 10 * SPACING_EVENTS, "{events} events, {} snapshots", timeline.snapshots_taken);
     assert!(timeline.snapshots_taken > 5, "{events} events, {} snapshots", timeline.snapshots_taken);
     assert!(
-        timeline.snapshots_taken <= events / SPACING_EVENTS + 1,
+        timeline.snapshots_taken <= events / spacing_events(300) + 1,
         "{} snapshots in {events} events",
         timeline.snapshots_taken
     );

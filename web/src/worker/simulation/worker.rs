@@ -18,6 +18,10 @@ const TICK_MS: f64 = 12.0;
 /// because nothing is animated during a seek.
 const SEEK_MS: f64 = 40.0;
 
+/// The number of nodes up to which these two limits apply. They grow with larger clusters, because each report describes all
+/// nodes and would otherwise take most of the time.
+const NODES_PER_LIMIT: u32 = 2_500;
+
 pub struct SimWorker {
     clock: Box<dyn Fn() -> f64>,
     /// The memory budget for simulation snapshots, in bytes.
@@ -57,14 +61,16 @@ impl SimWorker {
     }
 
     fn on_playback(&mut self, command: PlaybackCommand, options: &ReportOptions) -> Report {
+        let nodes = self.timeline.as_ref().map_or(1, |timeline| timeline.run.sim.nodes());
+        let time_factor = f64::from(nodes.div_ceil(NODES_PER_LIMIT));
         match command {
             PlaybackCommand::Advance { to_us } => self.update(options, |timeline, elapsed_ms| {
-                timeline.advance(to_us, EVENTS_MAX, || elapsed_ms() >= TICK_MS);
+                timeline.advance(to_us, EVENTS_MAX, || elapsed_ms() >= TICK_MS * time_factor);
             }),
             PlaybackCommand::Step => self.update(options, |timeline, _| timeline.step()),
             PlaybackCommand::StepBack => self.update(options, |timeline, _| timeline.step_back()),
             PlaybackCommand::Seek { to_us } => self.update(options, |timeline, elapsed_ms| {
-                timeline.seek(to_us, || elapsed_ms() >= SEEK_MS);
+                timeline.seek(to_us, || elapsed_ms() >= SEEK_MS * time_factor);
             }),
             PlaybackCommand::Report => self.update(options, |_, _| ()),
             PlaybackCommand::Record => match &self.timeline {

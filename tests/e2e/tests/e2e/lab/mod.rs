@@ -6,6 +6,8 @@ mod accessibility;
 mod embedding;
 /// A new user's first visit.
 mod first_visit;
+/// Clusters of more than a thousand nodes.
+mod large;
 pub(crate) mod page;
 /// The Replay view.
 mod replay;
@@ -26,7 +28,7 @@ use std::fs;
 async fn partition_heal_and_crash_are_simulated() {
     let (browser, _server) = lab().await;
     set(&browser, "nodes", "0").await;
-    browser.text("#nodes-error", |text| text.contains("1 to 1,000 nodes")).await;
+    browser.text("#nodes-error", |text| text.contains("1 to 10,000 nodes")).await;
     set(&browser, "nodes", "50").await;
     browser.text(&by_testid("source-facts"), |text| text.contains("50 nodes")).await;
     view(&browser, "table").await;

@@ -6,7 +6,7 @@ use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::values::array_elements;
 use crate::protocol::{Operation, TimedOperation};
-use crate::setup::{Field, NODES_MAX, Setup, Variation};
+use crate::setup::{Field, ORDINARY_NODES_MAX, Setup, Variation};
 use crate::worker::batch::band::median;
 use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
@@ -42,7 +42,7 @@ struct LatencyEstimate {
 fn approximate(view: &View) -> Option<Approximation> {
     let status = view.status.as_deref()?;
     let active = view.members.values().filter(|member| member.view.status.is_active()).count();
-    let nodes = active.clamp(1, NODES_MAX as usize);
+    let nodes = active.clamp(1, ORDINARY_NODES_MAX as usize);
     let latency_estimate = latency_estimate(view.events.messages(), &status.node);
     let mut setup = Setup { variation: Variation::LongTail, ..Setup::default() }
         .with_tuning(&status.tuning)
@@ -109,7 +109,7 @@ impl<'a> NodeMap<'a> {
         // Sort the connected node first, so that truncating a large cluster never removes it.
         let mut there: Vec<_> = there.collect();
         sort_by(&mut there, |a, b| b.view.is_self.cmp(&a.view.is_self));
-        there.truncate(NODES_MAX as usize);
+        there.truncate(ORDINARY_NODES_MAX as usize);
         sort_by(&mut there, |a, b| a.view.id.cmp(&b.view.id));
         let of = |wanted: &dyn Fn(&SeenMember) -> bool| {
             (0..).zip(&there).filter(|(_, member)| wanted(member)).map(|(node, _)| node).collect::<Vec<u32>>()
