@@ -106,6 +106,9 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
         Notice::MessageNotSent { peer, reason, .. } if is_warning_due("not sent", node, Duration::ZERO) => {
             warn!(target: TARGET, %node, %peer, reason, "failed to send a message");
         }
+        Notice::StatesDiverged { peer, reason, .. } if is_warning_due("diverged", node, Duration::ZERO) => {
+            warn!(target: TARGET, %node, %peer, %reason, "this node's data stays different from a peer's");
+        }
         _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
     }
 }
