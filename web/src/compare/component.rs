@@ -130,12 +130,17 @@ impl Component for Compare {
         let on = ctx.link();
         let field =
             |field| number("compare-", &self.setup, field, on.callback(move |text| Msg::Type(field, text)));
+        let without_result = if self.errors.is_empty() {
+            "Running simulations…"
+        } else {
+            "Correct the settings to compare."
+        };
         html! {
             <div class="compare" data-testid="compare" data-done={done.to_string()} data-all={all.to_string()}>
                 <header class="compare-head">
                     <h2>{ "Four gossip strategies on the same simulated cluster, with and without faults" }</h2>
                     <p class="compare-answer" data-testid="compare-answer">
-                        { recommendation.map_or_else(|| "Running simulations…".to_owned(), |recommendation| [so_far, &recommendation].concat()) }
+                        { recommendation.map_or_else(|| without_result.to_owned(), |recommendation| [so_far, &recommendation].concat()) }
                     </p>
                     <div class="compare-setup">
                         { field(Field::Nodes) }

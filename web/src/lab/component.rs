@@ -160,6 +160,10 @@ impl Lab {
     }
 
     pub(super) fn dispatch(&mut self, action: Action) {
+        let action = match action {
+            Action::View(ViewAction::PlayPause) if self.sim.viewer.is_held => Action::ConfirmStart,
+            action => action,
+        };
         match &action {
             Action::NewRun
             | Action::StartOver
@@ -200,7 +204,7 @@ impl Lab {
         if is_embedded_link {
             self.sim.link_note.take_if(|note| matches!(note, LinkNote::Opened(_)));
             self.sim.play_link();
-        } else if plays_script {
+        } else if plays_script && !self.sim.viewer.is_held {
             self.sim.play_from_first_write();
         } else if let Some(from_us) = plays_from_us {
             self.sim.viewer.play_from(from_us);
@@ -271,6 +275,7 @@ impl Lab {
                 if needs_render {
                     self.theory = self.predict().map(Rc::new);
                 }
+                self.request_record();
             }
             Report::Rejected(why) => self.sim.viewer.rejection = Some(why),
             Report::Record(record) => self.on_record(ctx, *record),

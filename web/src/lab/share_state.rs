@@ -10,6 +10,7 @@ use yew::AttrValue;
 /// The state of the share dialog while it is open.
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
+    pub(super) has_requested_record: bool,
     pub(super) record: Option<Rc<Record>>,
     pub(super) link: AttrValue,
     pub(super) link_error: Option<AttrValue>,

@@ -12,7 +12,6 @@ use crate::route::{Route, Section};
 use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, section};
 use crate::ui::{Dialog, Notice, Tone};
 use crate::viewer::export;
-use crate::viewer::model::action::ViewAction;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -24,9 +23,9 @@ impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {
         match message {
             ShareMsg::Intent(Intent::Open) => {
-                self.dispatch(ViewAction::Pause.into());
+                self.sim.viewer.playback.pause_at_target();
                 self.sharing = Some(Sharing::default());
-                self.send(vec![PlaybackCommand::Record.into()]);
+                self.request_record();
             }
             ShareMsg::Intent(Intent::Close) => self.sharing = None,
             ShareMsg::Intent(Intent::Copy(field)) => self.copy(ctx, field),
@@ -47,6 +46,18 @@ impl Lab {
                 }
             }
         }
+    }
+
+    /// Requests the run for an open dialog, once any seek has reached its target. Otherwise the link would have the wrong time.
+    pub(super) fn request_record(&mut self) {
+        let playback = &self.sim.viewer.playback;
+        let is_seeking = playback.seek_us.is_some() || playback.target_us.is_some();
+        let Some(sharing) = &mut self.sharing else { return };
+        if is_seeking || sharing.has_requested_record {
+            return;
+        }
+        sharing.has_requested_record = true;
+        self.send(vec![PlaybackCommand::Record.into()]);
     }
 
     /// Builds the shareable URL from the exported simulation in `record`, and starts computing the hash of

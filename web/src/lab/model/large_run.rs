@@ -30,6 +30,7 @@ impl Simulation {
 
     pub(super) fn confirm_start(&mut self) -> Vec<Command> {
         self.viewer.is_held = false;
+        self.viewer.rejection = None;
         self.held_start.take().into_iter().collect()
     }
 
@@ -88,6 +89,8 @@ mod tests {
             assert!(!starts(&sim.dispatch(action)));
             assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Held);
             assert!(sim.memory_warning().is_some_and(|warning| warning.contains("MB of memory")));
+            assert!(sim.dispatch(Action::CutHalves).is_empty());
+            assert_eq!(sim.viewer.rejection.as_deref(), Some("Start the run first."));
             assert!(starts(&sim.dispatch(Action::ConfirmStart)));
             assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
             assert_eq!(sim.memory_warning(), None);

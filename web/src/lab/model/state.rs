@@ -90,6 +90,9 @@ impl Simulation {
         let action = action.into();
         self.viewer.dismiss_error();
         match action {
+            Action::Do(_) | Action::Fault(..) | Action::Try(_) | Action::CutHalves if self.viewer.is_held => {
+                self.viewer.rejection = Some("Start the run first.".to_owned());
+            }
             Action::View(action) => return self.viewer.dispatch(action),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),

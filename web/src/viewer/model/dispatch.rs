@@ -10,11 +10,9 @@ impl Viewer {
         self.dismiss_error();
         match action {
             ViewAction::PlayPause if !self.has_run() => {}
-            ViewAction::PlayPause => {
-                let playing = !self.playback.playing;
-                self.playback.pause();
-                self.playback.playing = playing;
-            }
+            ViewAction::PlayPause if self.playback.playing => self.playback.pause(),
+            // A seek in progress continues, and playback starts at its target.
+            ViewAction::PlayPause => self.playback.playing = true,
             ViewAction::Pause => self.playback.pause(),
             ViewAction::StepEvent => {
                 self.playback.pause();

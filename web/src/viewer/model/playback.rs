@@ -33,6 +33,15 @@ impl Playback {
         *self = Self { speed: self.speed, slow_motion: self.slow_motion, zoom: self.zoom, ..Self::default() };
     }
 
+    /// Pauses, but lets a seek in progress reach its target.
+    pub fn pause_at_target(&mut self) {
+        let Self { target_us, seek_us, seeking_link, .. } = *self;
+        self.pause();
+        self.target_us = target_us;
+        self.seek_us = seek_us;
+        self.seeking_link = seeking_link;
+    }
+
     /// Returns `true` if the worker is passing, at full speed, the time before playback starts.
     pub fn is_skipping(&self) -> bool {
         self.playing && self.target_us.is_some()

@@ -32,6 +32,7 @@ impl Viewer {
 mod tests {
     use super::*;
     use crate::lab::model::state::Simulation;
+    use crate::viewer::model::action::ViewAction;
 
     #[test]
     fn every_wait_is_reported_and_playback_is_none() {
@@ -47,5 +48,17 @@ mod tests {
         assert_eq!(viewer.wait(true), None);
         viewer.seek(0);
         assert_eq!(viewer.wait(false), Some(Wait { label: "Seeking", percent: None }));
+    }
+
+    #[test]
+    fn playing_and_sharing_keep_the_target_of_a_seek() {
+        let (Simulation { mut viewer, .. }, _) = Simulation::new();
+        viewer.seek(1_000);
+        viewer.take_seek();
+        viewer.dispatch(ViewAction::PlayPause);
+        assert!(viewer.playback.is_skipping());
+        viewer.playback.pause_at_target();
+        assert!(!viewer.playback.playing);
+        assert_eq!(viewer.playback.target_us, Some(1_000));
     }
 }

@@ -67,7 +67,7 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'sta
             group(u64::from(nodes) - 1)
         ),
         formula: "Each message assigns its receiver a range of nodes to forward to. Each of n nodes receives \
-            the write once, within ⌈log₁₀ n⌉ hops.",
+            the write once, in about log₁₀ n hops.",
         caveats,
     }
 }
