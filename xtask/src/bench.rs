@@ -1,9 +1,9 @@
-//! Runs benchmarks, records their results in `docs/internals/benchmarks.json`, and generates the page and its chart from that file.
+//! Runs benchmarks, records their results in `docs/internals/benchmarks.json`, and generates the page and its charts from that file.
 //!
-//! Criterion measures the hot paths, a browser test the frames of the dashboard, and `testkit bench` measures everything else.
+//! `tests/chitchat` measures the libraries, a browser test the frames of the dashboard, and `testkit bench` everything else.
 
 mod chart;
-mod criterion;
+mod chitchat;
 mod frames;
 mod page;
 mod results;
@@ -25,14 +25,13 @@ use std::{
 
 const RESULTS: &str = "docs/internals/benchmarks.json";
 const PAGE: &str = "docs/internals/benchmarks.md";
-const CHART: &str = "docs/internals/benchmarks.svg";
 
 #[derive(Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Options {
     /// The sections to measure [default: all]
     #[arg(value_name = "SECTION")]
     sections: Vec<Section>,
-    /// Measure this release build of `rumormill` instead of building one. `paths` and `frames` always use the sources.
+    /// Measure this release build of `rumormill` instead of building one. `chitchat` and `frames` always use the sources.
     #[arg(long, value_name = "PATH")]
     binary: Option<PathBuf>,
     /// Test the benchmarks at a small size, with an unoptimised load generator, and record nothing
@@ -46,10 +45,14 @@ pub(crate) struct Options {
 /// A table on the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Section {
+    /// Propagation, failure detection and idle cost, compared with Serf
+    Gossip,
+    /// Propagation and idle cost of the library, compared with chitchat
+    Chitchat,
+    /// The messages and bytes of a write, and those of an idle node
+    Spread,
     /// Throughput and latency, compared with NATS, etcd and Consul
     Servers,
-    /// Propagation to all nodes, and the cost of an idle node
-    Spread,
     /// Up to 1,000 processes that start together
     Formation,
     /// Time and traffic of a deployment to 30 and to 300 sites
@@ -76,9 +79,7 @@ enum Section {
     Frames,
     /// CPU use of registered health checks
     Checks,
-    /// Hot paths and the simulator
-    Paths,
-    /// The time of `sim run` for 1,000 nodes
+    /// The time of `sim run` for 1,000 nodes, and of `sim spread` for 10,000
     Simulator,
 }
 
@@ -108,8 +109,8 @@ pub(crate) fn run(project: &Project, options: &Options) -> Result<()> {
 }
 
 fn measure(project: &Project, section: Section, options: &Options) -> Result<Measurement> {
-    if section == Section::Paths {
-        return Measurement::taken_now(source_version(project), criterion::run(project, options.quick)?);
+    if section == Section::Chitchat {
+        return Measurement::taken_now(source_version(project), chitchat::run(project, options.quick)?);
     }
     if section == Section::Frames {
         return Measurement::taken_now(source_version(project), frames::run(project)?);
@@ -176,13 +177,14 @@ fn save(project: &Project, results: &Results) -> Result<()> {
 }
 
 /// Returns the path and the content of each file.
-fn generate_files(results: &Results) -> Result<[(&'static str, String); 3]> {
-    let comparison = results.get(&Section::Servers.name()).context("the comparison has no result")?;
-    Ok([
-        (RESULTS, results::to_json(results)),
-        (PAGE, page::render(results)?),
-        (CHART, chart::render(&comparison.table)?),
-    ])
+fn generate_files(results: &Results) -> Result<Vec<(&'static str, String)>> {
+    let mut files = vec![(RESULTS, results::to_json(results)), (PAGE, page::render(results)?)];
+    for chart in &chart::CHARTS {
+        if let Some(measurement) = results.get(chart.section) {
+            files.push((chart.path, chart.render(&measurement.table)?));
+        }
+    }
+    Ok(files)
 }
 
 #[cfg(test)]

@@ -17,6 +17,10 @@ pub mod kubernetes;
 #[cfg(unix)]
 pub mod usage;
 #[cfg(unix)]
+pub mod namespace;
+#[cfg(unix)]
+pub mod comparison;
+#[cfg(unix)]
 pub mod nginx;
 pub mod testing;
 pub mod fixture;

@@ -14,10 +14,19 @@ pub fn resident_bytes(pid: u32) -> Result<u64> {
     memory_bytes(pid, "VmRSS:")
 }
 
+/// Returns the resident memory of a process in bytes, with each shared page divided among the processes that share it.
+pub fn proportional_bytes(pid: u32) -> Result<u64> {
+    size_in_file(&format!("/proc/{pid}/smaps_rollup"), "Pss:")
+}
+
 /// Returns a size from `/proc/PID/status` in bytes. `field` includes the colon.
 pub fn memory_bytes(pid: u32, field: &str) -> Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let size = status.lines().find_map(|line| line.strip_prefix(field));
+    size_in_file(&format!("/proc/{pid}/status"), field)
+}
+
+fn size_in_file(path: &str, field: &str) -> Result<u64> {
+    let text = fs::read_to_string(path)?;
+    let size = text.lines().find_map(|line| line.strip_prefix(field));
     let size = size.with_context(|| format!("the process has no {field}"))?;
     let kib: u64 = size.trim().trim_end_matches(" kB").parse()?;
     Ok(kib * 1_024)

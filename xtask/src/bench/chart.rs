@@ -1,16 +1,44 @@
-//! Draws the comparison as bar charts in SVG.
+//! Draws the comparisons as bar charts in SVG.
 //!
 //! The image has its own background, so it is readable even where the page's theme differs from the system's.
 
 use super::{page::group_digits, results::Table};
 use anyhow::{Context, Result};
 
-/// The label of each row that gets a panel, and its better direction.
-const PANELS: [(&str, &str); 4] = [
-    ("Writes per second", "higher"),
-    ("Reads per second", "higher"),
-    ("Write latency under load, p99", "lower"),
-    ("Resident memory, idle", "lower"),
+/// The chart of one section's table.
+pub(super) struct Chart {
+    pub(super) section: &'static str,
+    pub(super) path: &'static str,
+    title: &'static str,
+    /// The label of each row that gets a panel, and its better direction. Of several rows with one label, the first is drawn.
+    panels: &'static [(&'static str, &'static str)],
+}
+
+pub(super) const CHARTS: [Chart; 2] = [
+    Chart {
+        section: "gossip",
+        path: "docs/internals/benchmarks-gossip.svg",
+        title: "Rumormill compared with Serf, on 100 processes",
+        panels: &[
+            ("An update reaches all nodes", "lower"),
+            ("The same with 5 % packet loss", "lower"),
+            ("A killed process is detected", "lower"),
+            ("A paused process is detected", "lower"),
+            ("Idle bytes per second", "lower"),
+            ("Resident memory", "lower"),
+        ],
+    },
+    Chart {
+        section: "servers",
+        path: "docs/internals/benchmarks.svg",
+        title: "Rumormill compared with NATS, etcd and Consul",
+        panels: &[
+            ("Writes per second", "higher"),
+            ("Reads per second", "higher"),
+            ("Write latency under load, p99", "lower"),
+            ("Resident memory, idle", "lower"),
+        ],
+    },
 ];
 
 // Sizes in pixels.
@@ -27,30 +55,32 @@ text { fill: #1f2328 } .background { fill: #fff } .rumormill { fill: #0969da } .
 @media (prefers-color-scheme: dark) { text { fill: #f0f6fc } .background { fill: #0d1117 } .rumormill { fill: #4493f8 } }
 </style>";
 
-pub(super) fn render(table: &Table) -> Result<String> {
-    let systems = &table[0][1..];
-    let panel_height = (systems.len() + 1) * LINE_HEIGHT + MARGIN;
-    let height = PANELS.len() * panel_height + MARGIN;
-    let mut lines = vec![
-        format!(
-            r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
-        ),
-        "<title>Rumormill compared with NATS, etcd and Consul</title>".to_owned(),
-        STYLE.to_owned(),
-        r#"<rect class="background" width="100%" height="100%" rx="6"/>"#.to_owned(),
-    ];
-    for (index, (label, better)) in PANELS.into_iter().enumerate() {
-        let row = table.iter().find(|row| row[0] == label);
-        let row = row.with_context(|| format!("the comparison has no row '{label}'"))?;
-        lines.push(format!(r#"<g transform="translate(0 {})">"#, MARGIN + index * panel_height));
-        lines.push(format!(
+impl Chart {
+    pub(super) fn render(&self, table: &Table) -> Result<String> {
+        let systems = &table[0][1..];
+        let panel_height = (systems.len() + 1) * LINE_HEIGHT + MARGIN;
+        let height = self.panels.len() * panel_height + MARGIN;
+        let mut lines = vec![
+            format!(
+                r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
+            ),
+            format!("<title>{}</title>", self.title),
+            STYLE.to_owned(),
+            r#"<rect class="background" width="100%" height="100%" rx="6"/>"#.to_owned(),
+        ];
+        for (index, (label, better)) in self.panels.iter().copied().enumerate() {
+            let row = table.iter().find(|row| row[0] == label);
+            let row = row.with_context(|| format!("the comparison has no row '{label}'"))?;
+            lines.push(format!(r#"<g transform="translate(0 {})">"#, MARGIN + index * panel_height));
+            lines.push(format!(
             r#"<text x="{MARGIN}" y="12"><tspan class="heading">{label}</tspan> ({better} is better)</text>"#
         ));
-        lines.extend(draw_bars(systems, &row[1..])?);
-        lines.push("</g>".to_owned());
+            lines.extend(draw_bars(systems, &row[1..])?);
+            lines.push("</g>".to_owned());
+        }
+        lines.push("</svg>\n".to_owned());
+        Ok(lines.join("\n"))
     }
-    lines.push("</svg>\n".to_owned());
-    Ok(lines.join("\n"))
 }
 
 fn draw_bars(systems: &[String], cells: &[String]) -> Result<Vec<String>> {

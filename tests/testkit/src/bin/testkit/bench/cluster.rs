@@ -120,6 +120,11 @@ impl Cluster {
         command
     }
 
+    /// Returns Rumormill's `Authorization` header.
+    pub(crate) fn authorization(&self) -> Option<&str> {
+        self.authorization.as_deref()
+    }
+
     pub(crate) fn port(&self, node: usize) -> u16 {
         self.ports[node].client
     }
@@ -355,6 +360,12 @@ impl Drop for Cluster {
         (0..3).for_each(|node| self.kill(node));
         let _ = fs::remove_dir_all(&self.directory);
     }
+}
+
+pub(crate) fn find_on_path(name: &str) -> Result<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut candidates = std::env::split_paths(&path).map(|directory| directory.join(name));
+    candidates.find(|file| file.is_file()).with_context(|| format!("the comparison needs `{name}` on PATH"))
 }
 
 /// Returns a key of 16 bytes.

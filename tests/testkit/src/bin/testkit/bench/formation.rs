@@ -1,15 +1,17 @@
 //! Starts many node processes together, and measures the time and the CPU time until all of them see each other.
 //!
-//! It then checks that no node was marked as down, that a write reaches every node, and how soon a crash is detected.
+//! It then checks that a write reaches every node, that any node that was marked as down has recovered, and how soon a crash is
+//! detected.
 //! A thousand processes can make a small machine unresponsive for as long as the run lasts.
 
 use super::cluster::{Cluster, System};
 use super::table::Table;
 use crate::connection::Connection;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use rumormill_testkit::{Process, consecutive_ports, loopback, usage};
 use rustix::process::{Pid, setpriority_process};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -47,8 +49,13 @@ impl Drop for Processes {
 }
 
 pub(crate) async fn run(program: &Path, cases: &[(u16, Layout)]) -> Result<Table> {
-    let mut table =
-        Table::new(&["Cluster", "All nodes see each other", "CPU time until then", "All detect a crash"]);
+    let mut table = Table::new(&[
+        "Cluster",
+        "All nodes see each other",
+        "CPU time until then",
+        "Nodes falsely marked as down",
+        "All detect a crash",
+    ]);
     for &(nodes, layout) in cases {
         let label = match layout {
             Layout::Flat => format!("{nodes} processes"),
@@ -64,7 +71,7 @@ pub(crate) async fn run(program: &Path, cases: &[(u16, Layout)]) -> Result<Table
     Ok(table)
 }
 
-async fn measure(cluster: &Cluster, nodes: u16, layout: Layout) -> Result<[String; 3]> {
+async fn measure(cluster: &Cluster, nodes: u16, layout: Layout) -> Result<[String; 4]> {
     let first_port = consecutive_ports(nodes);
     let ports = first_port..first_port + nodes;
     let last_port = ports.end - 1;
@@ -83,19 +90,35 @@ async fn measure(cluster: &Cluster, nodes: u16, layout: Layout) -> Result<[Strin
 
     let write = cluster.request("PUT", "/api/v1/keys/formed", r#"{"value":true}"#.to_owned());
     Connection::open(last_port).await?.send(write).await?;
-    until_all(cluster, ports, |status| status["store"]["keys"] == 1).await;
+    until_all(cluster, ports.clone(), |status| status["store"]["keys"] == 1).await;
     sleep(SETTLING_TIME).await;
-    for (node, process) in processes.0.iter().enumerate() {
-        let log = process.log();
-        ensure!(!log.contains("status=down"), "node {node} marked a running node as down:\n{log}");
-    }
-    eprintln!("a write reached all nodes, and no node was marked as down");
+    // The time limit fails the run if such a node does not recover.
+    until_all(cluster, ports, |status| status["members"]["alive"] == nodes).await;
+    let false_failures = members_marked_as_down(&processes).len();
+    eprintln!("a write reached all nodes, and all are alive");
 
     processes.0.last_mut().expect("there are several nodes").running.0.kill()?;
     let killed_at = Instant::now();
     until_all(cluster, first_port..last_port, |status| status["members"]["down"] == 1).await;
     let detection_s = killed_at.elapsed().as_secs_f64();
-    Ok([format!("{formation_s:.1} s"), format!("{cpu_s:.1} s"), format!("{detection_s:.2} s")])
+    Ok([
+        format!("{formation_s:.1} s"),
+        format!("{cpu_s:.1} s"),
+        false_failures.to_string(),
+        format!("{detection_s:.2} s"),
+    ])
+}
+
+/// Returns the members that any node has logged as down.
+fn members_marked_as_down(processes: &Processes) -> BTreeSet<String> {
+    let mut members = BTreeSet::new();
+    for process in &processes.0 {
+        for line in process.log().lines().filter(|line| line.contains("status=down")) {
+            let member = line.split_whitespace().find(|field| field.starts_with("member="));
+            members.insert(member.unwrap_or(line).to_owned());
+        }
+    }
+    members
 }
 
 fn spawn_node(cluster: &Cluster, first_port: u16, node: u16, layout: Layout) -> Result<Process> {
@@ -107,8 +130,11 @@ fn spawn_node(cluster: &Cluster, first_port: u16, node: u16, layout: Layout) -> 
         command.arg("--outbound-only");
     }
     let process = Process::spawn(&mut command, &listen, &cluster.log_file(node.into()))?;
-    // This process must be able to start and stop nodes on a saturated machine.
-    setpriority_process(Some(Pid::from_child(&process.running.0)), 19)?;
+    // This process must be able to start and stop nodes on a saturated machine. The seed keeps its priority too, because it
+    // serves all other nodes.
+    if node > 0 {
+        setpriority_process(Some(Pid::from_child(&process.running.0)), 19)?;
+    }
     Ok(process)
 }
 

@@ -5,6 +5,7 @@ mod busy;
 mod checks;
 mod deploy;
 mod formation;
+mod gossip;
 mod gossip_tab;
 mod memory;
 mod paired;
@@ -40,6 +41,15 @@ pub(crate) struct Options {
 
 #[derive(clap::Subcommand)]
 enum Benchmark {
+    /// Propagation, failure detection and idle cost, compared with Serf from PATH
+    Gossip {
+        /// The size of each cluster
+        #[arg(long, value_delimiter = ',', default_value = "100,10", value_parser = clap::value_parser!(u16).range(6..=500))]
+        nodes: Vec<u16>,
+        /// Compare with this Rumormill binary instead
+        #[arg(long)]
+        other: Option<PathBuf>,
+    },
     /// Throughput and latency of three nodes, compared with NATS, etcd and Consul from PATH
     Servers,
     /// Memory and sync time of a large store
@@ -50,11 +60,11 @@ enum Benchmark {
     Restart,
     /// CPU time of a service change, while Consul's clients watch other services
     Queries,
-    /// The time of `sim run` for 1,000 nodes
+    /// The time of `sim run` for 1,000 nodes, and of `sim spread` for 10,000
     Simulator,
     /// Write throughput and memory with and without the history
     History,
-    /// Propagation to all nodes, and the cost of an idle node
+    /// The messages and bytes of a write, and those of an idle node
     Spread,
     /// Many processes that start together
     Formation {
@@ -98,6 +108,10 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     let program = &options.binary;
     let quick = options.quick;
     let table = match &options.benchmark {
+        Benchmark::Gossip { other, .. } if quick => {
+            gossip::run(program, &[6], other.as_deref(), quick).await?
+        }
+        Benchmark::Gossip { nodes, other } => gossip::run(program, nodes, other.as_deref(), quick).await?,
         Benchmark::Servers => servers::run(program, quick).await?,
         Benchmark::Store => store::run(program, quick).await?,
         Benchmark::Sync => sync::run(program, quick).await?,

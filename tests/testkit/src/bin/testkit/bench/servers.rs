@@ -1,12 +1,11 @@
 //! Puts the same load on three nodes of Rumormill, NATS, etcd and Consul.
 
-use super::cluster::{Client, Cluster, System};
+use super::cluster::{Client, Cluster, System, find_on_path};
 use super::load::{CONNECTIONS, KEYS, Limit, Load, quantile, random_key_number};
 use super::table::Table;
 use anyhow::{Context, Result};
 use rumormill_testkit::usage;
-use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -81,12 +80,6 @@ async fn settled_usage(cluster: &Cluster) -> Result<Usage> {
         total.disk_bytes += usage::disk_bytes_written(pid)?;
     }
     Ok(total)
-}
-
-fn find_on_path(name: &str) -> Result<PathBuf> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let mut candidates = env::split_paths(&path).map(|directory| directory.join(name));
-    candidates.find(|file| file.is_file()).with_context(|| format!("the comparison needs `{name}` on PATH"))
 }
 
 async fn measure(system: System, program: &Path, span: Duration) -> Result<Vec<Figure>> {

@@ -1,13 +1,14 @@
-//! Measures the time of `sim run` for a large cluster.
+//! Measures the time of `sim run` and `sim spread` for large clusters.
 
 use super::cluster::{Cluster, System};
 use super::load::quantile;
 use super::table::Table;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use rumormill_testkit::stdout_of;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::Instant;
 
 pub(crate) fn run(program: &Path, quick: bool) -> Result<Table> {
@@ -21,15 +22,21 @@ pub(crate) fn run(program: &Path, quick: bool) -> Result<Table> {
     let file = home.log_file(0).with_file_name("scenario.json");
     fs::write(&file, json!({ "nodes": nodes, "until_us": 8_000_000, "acts": acts }).to_string())?;
 
+    let mut table = Table::new(&["Command", "Nodes", "Time"]);
+    let time = median_time(home.command().args(["sim", "run"]).arg(&file))?;
+    table.add_row("`sim run`", [nodes.to_string(), time]);
+    let spread_nodes = (10 * nodes).to_string();
+    let time = median_time(home.command().args(["sim", "spread", "--nodes", &spread_nodes]))?;
+    table.add_row("`sim spread`", [spread_nodes, time]);
+    Ok(table)
+}
+
+fn median_time(command: &mut Command) -> Result<String> {
     let mut seconds = Vec::new();
-    let mut report = Value::Null;
     for _ in 0..3 {
         let started = Instant::now();
-        report = serde_json::from_str(&stdout_of(home.command().args(["sim", "run", "--json"]).arg(&file))?)?;
+        stdout_of(command)?;
         seconds.push(started.elapsed().as_secs_f64());
     }
-    let hash = report["trace_hash"].as_str().context("the report has no trace hash")?;
-    let mut table = Table::new(&["Nodes", "Time", "Trace hash"]);
-    table.add_row(&nodes.to_string(), [format!("{:.2} s", quantile(seconds, 0.5)), format!("`{hash}`")]);
-    Ok(table)
+    Ok(format!("{:.1} s", quantile(seconds, 0.5)))
 }

@@ -1,4 +1,4 @@
-//! Runs `rumormill bench spread` with several cluster sizes.
+//! Runs `rumormill bench spread` with several cluster sizes, and reports the messages that it counts.
 
 use super::cluster::{Cluster, System};
 use super::table::Table;
@@ -7,45 +7,17 @@ use rumormill_testkit::{consecutive_ports, loopback, stdout_of};
 use serde_json::Value;
 use std::path::Path;
 
-/// A row of the table, which shows one field of the command's summary.
-struct Metric {
-    label: &'static str,
-    field: &'static str,
-    factor: f64,
-    decimals: usize,
-}
-
-const METRICS: [Metric; 10] = [
-    Metric { label: "Latency, median (ms)", field: "median_ms", factor: 1.0, decimals: 1 },
-    Metric { label: "Latency, p99 (ms)", field: "p99_ms", factor: 1.0, decimals: 1 },
-    Metric { label: "Lost writes", field: "lost", factor: 1.0, decimals: 0 },
-    Metric { label: "Messages per write", field: "messages_per_update", factor: 1.0, decimals: 1 },
-    Metric { label: "Bytes per write", field: "bytes_per_update", factor: 1.0, decimals: 0 },
-    Metric {
-        label: "Idle messages per second",
-        field: "idle_messages_per_second_per_node",
-        factor: 1.0,
-        decimals: 1,
-    },
-    Metric {
-        label: "Idle bytes per second",
-        field: "idle_bytes_per_second_per_node",
-        factor: 1.0,
-        decimals: 0,
-    },
-    Metric {
-        label: "Idle CPU (% of a core)",
-        field: "cpu_seconds_per_second_per_node_idle",
-        factor: 100.0,
-        decimals: 2,
-    },
-    Metric { label: "Resident memory (MB)", field: "rss_bytes_per_node", factor: 1e-6, decimals: 1 },
-    Metric { label: "Private memory (MB)", field: "own_bytes_per_node", factor: 1e-6, decimals: 1 },
+/// The label of each row, the field of the command's summary that it shows, and its number of decimals.
+const METRICS: [(&str, &str, usize); 4] = [
+    ("Messages per write", "messages_per_update", 1),
+    ("Bytes per write", "bytes_per_update", 0),
+    ("Idle messages per second and node", "idle_messages_per_second_per_node", 1),
+    ("Idle bytes per second and node", "idle_bytes_per_second_per_node", 0),
 ];
 
 pub(crate) fn run(program: &Path, quick: bool) -> Result<Table> {
     let cluster = Cluster::new(System::Plain, program, false)?;
-    let sizes: &[u16] = if quick { &[5] } else { &[10, 50, 100] };
+    let sizes: &[u16] = if quick { &[5] } else { &[10, 100] };
     let mut header = vec!["Metric".to_owned()];
     let mut summaries = Vec::new();
     for &nodes in sizes {
@@ -53,11 +25,11 @@ pub(crate) fn run(program: &Path, quick: bool) -> Result<Table> {
         summaries.push(measure(&cluster, nodes, quick)?);
     }
     let mut table = Table::new(&header);
-    for Metric { label, field, factor, decimals } in METRICS {
+    for (label, field, decimals) in METRICS {
         let mut cells = Vec::new();
         for summary in &summaries {
             let value = summary[field].as_f64().with_context(|| format!("the summary has no {field}"))?;
-            cells.push(format!("{:.decimals$}", value * factor));
+            cells.push(format!("{value:.decimals$}"));
         }
         table.add_row(label, cells);
     }

@@ -9,6 +9,10 @@ impl Table {
         Self(vec![header.iter().map(ToString::to_string).collect()])
     }
 
+    pub(crate) fn from_rows(rows: Vec<Vec<String>>) -> Self {
+        Self(rows)
+    }
+
     pub(crate) fn add_row(&mut self, label: &str, cells: impl IntoIterator<Item = String>) {
         let mut row = vec![label.to_owned()];
         row.extend(cells);

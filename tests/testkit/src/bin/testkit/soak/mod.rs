@@ -26,6 +26,7 @@ use nodes::Nodes;
 use rumormill_api::StatusView;
 use rumormill_core::rng::Rng;
 use rumormill_core::state::hlc::AHEAD_MAX;
+use rumormill_testkit::namespace::Namespace;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -58,24 +59,17 @@ pub(crate) struct Options {
     /// The number of writers that use durable writes
     #[arg(long, default_value_t = 100)]
     writers: usize,
-    /// Whether the program has already restarted itself in new namespaces
-    #[arg(long = "inside", hide = true)]
-    has_namespaces: bool,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    if !options.has_namespaces
-        && let Some(status) = network::rerun_in_namespaces()?
-    {
-        std::process::exit(status);
-    }
-    soak(options)
+    let has_namespaces = Namespace::enter()?.is_some();
+    soak(options, has_namespaces)
 }
 
 /// The writers run on the worker threads, so they continue while this thread blocks on a process.
 #[tokio::main(worker_threads = 2)]
-async fn soak(options: &Options) -> anyhow::Result<()> {
-    let network = Network::new(options.nodes, options.has_namespaces)?;
+async fn soak(options: &Options, has_namespaces: bool) -> anyhow::Result<()> {
+    let network = Network::new(options.nodes, has_namespaces)?;
     let mut nodes = Nodes::start(&options.program, options.next.as_deref(), network)?;
     let (possible, left_out): (Vec<_>, Vec<_>) =
         Fault::ALL.into_iter().partition(|fault| fault.is_possible(&nodes));

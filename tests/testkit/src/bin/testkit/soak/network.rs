@@ -7,32 +7,6 @@
 use rumormill_testkit::stdout_of;
 use std::process::Command;
 
-/// Argument that marks the process as already running in its own namespaces.
-const INSIDE_FLAG: &str = "--inside";
-
-const UNSHARE_FLAGS: [&str; 7] =
-    ["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
-
-/// Re-executes this program in new namespaces and returns its exit code. All nodes are killed when it exits.
-/// Returns `None` if this process cannot create them.
-pub(crate) fn rerun_in_namespaces() -> anyhow::Result<Option<i32>> {
-    let probe = Command::new("unshare")
-        .args(UNSHARE_FLAGS)
-        .args(["ip", "link", "add", "test", "type", "bridge"])
-        .output();
-    if !probe.is_ok_and(|output| output.status.success()) {
-        return Ok(None);
-    }
-    let this_program = std::env::current_exe()?;
-    let status = Command::new("unshare")
-        .args(UNSHARE_FLAGS)
-        .arg(this_program)
-        .args(std::env::args().skip(1))
-        .arg(INSIDE_FLAG)
-        .status()?;
-    Ok(Some(status.code().unwrap_or(1)))
-}
-
 /// The network links of all nodes.
 #[derive(Debug)]
 pub(crate) struct Network {
@@ -49,7 +23,6 @@ impl Network {
         }
         // `ip netns` stores namespace names under `/run`.
         run("mount -t tmpfs none /run")?;
-        run("ip link set lo up")?;
         for bridge in ["together", "apart"] {
             run(&format!("ip link add {bridge} type bridge forward_delay 0"))?;
             run(&format!("ip link set {bridge} up"))?;
