@@ -8,7 +8,7 @@ use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use rumormill_core::broadcast::tree::Tree;
 use rumormill_core::hash::StateHash;
 use rumormill_core::state::State;
-use rumormill_core::store::{Delta, Key, Question};
+use rumormill_core::store::{Delta, Key, SyncRequest};
 use rumormill_core::wire::{self, Frame, Hello, Message};
 use rumormill_core::{
     Address, Codec, Duration, Engine, EngineConfig, Generation, Incarnation, Input, Instant, LinkId, Member,
@@ -23,7 +23,7 @@ const NOW: Instant = Instant::from_micros(EPOCH * 1_000);
 /// The size of the cluster in the engine benchmarks.
 const MEMBERS: usize = 100;
 
-type StoreMessage = Message<Question, Delta>;
+type StoreMessage = Message<SyncRequest, Delta>;
 
 fn id(node: usize) -> NodeId {
     NodeId::new(&format!("node-{node:04}")).expect("a valid name")
@@ -111,7 +111,7 @@ fn codecs(c: &mut Criterion) {
         let bytes = wire::encode(&value, codec);
         c.bench_function(&format!("codec: decode a rumor, {name}"), |b| {
             b.iter(|| {
-                wire::decode_frame::<Question, Delta>(black_box(&bytes), codec).expect("a valid frame")
+                wire::decode_frame::<SyncRequest, Delta>(black_box(&bytes), codec).expect("a valid frame")
             });
         });
     }

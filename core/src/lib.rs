@@ -156,6 +156,7 @@ pub mod transport;
 mod sync;
 pub mod engine;
 pub mod merge;
+mod compat;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
 pub use base::hash::StateHash;

@@ -91,6 +91,7 @@ mod observability;
 mod clock;
 mod os;
 mod tools;
+mod compat;
 
 // Released programs import these modules from the crate root.
 #[cfg_attr(not(semver_checks), doc(hidden))]

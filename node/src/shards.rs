@@ -10,7 +10,7 @@ use std::sync::Arc;
 impl NodeHandle {
     /// Waits until the node is [ready](Self::ready), assigns `count` shards to the healthy instances of `service`, and keeps the
     /// assignment up to date. All nodes must use the same count. Any change of those instances is an update, even if no shard
-    /// moves. Once this node has [left](Self::left) or stopped, no shard has an owner.
+    /// moves. Once this node has [left](Self::leave) or stopped, no shard has an owner.
     ///
     /// ```
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
@@ -56,7 +56,7 @@ impl NodeHandle {
 async fn next_while_member(node: &NodeHandle, catalogs: &mut Updates<Arc<Catalog>>) -> Option<Arc<Catalog>> {
     tokio::select! {
         biased;
-        _ = node.left() => None,
+        _ = node.exited() => None,
         catalog = catalogs.next() => catalog,
     }
 }

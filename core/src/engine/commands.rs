@@ -22,19 +22,24 @@ impl Engine<Store> {
     }
 
     /// Writes to a multi-value register, replacing all values that this node has seen in it.
-    pub fn put(
+    pub fn set_multi_value(
         &mut self,
         key: &Key,
         value: Value,
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<(), WriteError> {
-        self.write(now, |store| store.put(key, value, ttl, now).map(with_unit_result))
+        self.write(now, |store| store.set_multi_value(key, value, ttl, now).map(with_unit_result))
     }
 
     /// Writes several values to a multi-value register, as if they were concurrent writes.
-    pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<(), WriteError> {
-        self.write(now, |store| store.put_all(key, values, now).map(with_unit_result))
+    pub fn set_concurrent_values(
+        &mut self,
+        key: &Key,
+        values: Vec<Value>,
+        now: Instant,
+    ) -> Result<(), WriteError> {
+        self.write(now, |store| store.set_concurrent_values(key, values, now).map(with_unit_result))
     }
 
     /// Adds to a counter and returns its new value on this node.

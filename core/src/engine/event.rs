@@ -156,7 +156,7 @@ pub enum TraceEvent {
         /// The kind of message.
         kind: MessageKind,
         /// Why the frame was dropped.
-        fate: Fate,
+        fate: DropReason,
     },
     /// The record's node was partitioned from the listed nodes. If the record has no node, the listed nodes
     /// were partitioned from all others.
@@ -210,10 +210,9 @@ pub enum TraceEvent {
 }
 
 /// The reason why a frame was dropped.
-#[doc(alias = "drop reason")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Fate {
+pub enum DropReason {
     /// Random packet loss.
     Loss,
     /// A network partition.
@@ -223,6 +222,10 @@ pub enum Fate {
     /// A user dropped the frame manually.
     Dropped,
 }
+
+// A name that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use DropReason as Fate;
 
 /// One line of a trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use crate::store::Store;
 use crate::sync::Repairs;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{Hello, Refusal};
+use crate::wire::{CloseReason, Hello};
 use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
 
     /// Forgets a link without closing it. If it leads to a seed, that seed is dialled again after about `pause`.
     #[doc(hidden)]
-    pub fn release_link(&mut self, link: LinkId, refusal: Refusal, pause: Duration, now: Instant) {
+    pub fn release_link(&mut self, link: LinkId, refusal: CloseReason, pause: Duration, now: Instant) {
         self.advance_time(now);
         let target = self.links.get(link).and_then(|link| link.target.clone());
         self.on_link_down(link, Some(refusal.code), refusal.reason, now);

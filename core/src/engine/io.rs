@@ -2,7 +2,7 @@
 
 use super::event::Event;
 use crate::id::{Address, LinkId, NodeId};
-use crate::wire::{Codec, Refusal};
+use crate::wire::{CloseReason, Codec};
 use alloc::borrow::Cow;
 use bytes::Bytes;
 
@@ -55,7 +55,7 @@ pub enum Input {
         /// The link.
         link: LinkId,
         /// The peer's close code and reason.
-        refusal: Refusal,
+        refusal: CloseReason,
     },
     /// A frame was received.
     Received {
@@ -69,7 +69,7 @@ pub enum Input {
         /// The link.
         link: LinkId,
         /// The close code and reason to send to the peer.
-        refusal: Refusal,
+        refusal: CloseReason,
     },
     /// The oldest pending frame from [`Output::Send`] has been written. The engine uses this for
     /// backpressure.
@@ -129,7 +129,7 @@ pub enum Output {
         /// The link.
         link: LinkId,
         /// The WebSocket close code and reason.
-        refusal: Refusal,
+        refusal: CloseReason,
     },
     /// Deliver an event to the application.
     Event(Event),

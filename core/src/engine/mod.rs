@@ -56,11 +56,17 @@ pub use deadline::{Due, Watchdog};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use introspection::{Backlog, PendingProbe};
 pub use io::{Input, LinkFailure, Output};
-pub use membership::leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
+pub use membership::leave::{HANDOFF_TIMEOUT, LEAVE_GRACE, LeaveError};
 pub use membership::members::ForgetError;
 pub use notice::Notice;
 pub use replication::readiness::Readiness;
-pub use stats::{Stats, Tally};
+pub use stats::{Stats, TrafficCounters};
+
+// Names that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use membership::leave::HANDOFF_TIMEOUT as HANDOVER_MAX;
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use stats::TrafficCounters as Tally;
 
 use crate::broadcast::Broadcast;
 use crate::config::{AckLimit, BatchSize, ConfigError, EngineConfig, FirstRound};
@@ -75,7 +81,7 @@ use crate::sync::{FirstSync, InstanceLists, Outboxes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::Links;
 use crate::transport::seeds::Seeds;
-use crate::wire::{CloseCode, Message, Refusal, Report};
+use crate::wire::{CloseCode, CloseReason, Message, StatusReport};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use membership::leave::{HandoffTarget, Lifecycle};
@@ -139,7 +145,7 @@ pub struct Engine<S: State> {
     /// The lost member that the current round is trying to reach.
     probed_lost_member: Option<NodeId>,
     last_down_records_response: Option<membership::down_members::DownRecordsResponse>,
-    status_reports: BTreeMap<NodeId, (Instant, Report)>,
+    status_reports: BTreeMap<NodeId, (Instant, StatusReport)>,
     /// The latest time that the driver has supplied.
     now: Instant,
     next_round_at: Instant,
@@ -181,6 +187,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Creates an engine that already knows `members`, for example at the start of a simulation.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn with_members(
         config: EngineConfig,
         mut state: S,
@@ -307,6 +314,7 @@ impl<S: State> Engine<S> {
     ///
     /// Without sharing, ten thousand simulated nodes would store a hundred million records. Pass the same,
     /// initially empty, `pool` to all engines.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn share_member(&mut self, id: &NodeId, pool: &mut MemberMap) {
         self.membership.intern_record(id, pool);
     }
@@ -336,7 +344,7 @@ impl<S: State> Engine<S> {
 
     fn stop(&mut self, code: CloseCode, reason: &'static str) {
         for link in self.links.drain() {
-            self.outputs.push_back(Output::Close { link, refusal: Refusal::new(code, reason) });
+            self.outputs.push_back(Output::Close { link, refusal: CloseReason::new(code, reason) });
         }
         self.outboxes.clear_all();
         self.finish_ack_waits(true, self.now);

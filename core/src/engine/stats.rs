@@ -5,16 +5,15 @@ use crate::ordered::Map;
 use crate::wire::{CloseCode, MessageKind};
 
 /// Traffic counters.
-#[doc(alias = "traffic counters")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct TrafficCounters {
     /// The number of messages.
     pub messages: u64,
     /// The total size of the messages in bytes, excluding transport overhead.
     pub bytes: u64,
 }
 
-impl Tally {
+impl TrafficCounters {
     fn add(&mut self, bytes: usize) {
         self.messages += 1;
         self.bytes += bytes as u64;
@@ -25,8 +24,8 @@ impl Tally {
 #[non_exhaustive]
 #[derive(Debug, Clone, Default)]
 pub struct Stats {
-    sent: [Tally; MessageKind::ALL.len()],
-    received: [Tally; MessageKind::ALL.len()],
+    sent: [TrafficCounters; MessageKind::ALL.len()],
+    received: [TrafficCounters; MessageKind::ALL.len()],
     closed_link_counts: Map<CloseCode, u64>,
     /// Gossip rounds started.
     pub rounds: u64,
@@ -48,23 +47,23 @@ pub struct Stats {
 
 impl Stats {
     /// Returns the counters for sent messages of one kind.
-    pub fn sent(&self, kind: MessageKind) -> Tally {
+    pub fn sent(&self, kind: MessageKind) -> TrafficCounters {
         self.sent[kind as usize]
     }
 
     /// Returns the counters for received messages of one kind.
-    pub fn received(&self, kind: MessageKind) -> Tally {
+    pub fn received(&self, kind: MessageKind) -> TrafficCounters {
         self.received[kind as usize]
     }
 
     /// Returns the counters for all sent messages except [those for
     /// observers](MessageKind::is_for_observers).
-    pub fn sent_total(&self) -> Tally {
+    pub fn sent_total(&self) -> TrafficCounters {
         total(&self.sent)
     }
 
     /// Returns the counters for all received messages, with the same exception as [`Stats::sent_total`].
-    pub fn received_total(&self) -> Tally {
+    pub fn received_total(&self) -> TrafficCounters {
         total(&self.received)
     }
 
@@ -86,10 +85,10 @@ impl Stats {
     }
 }
 
-fn total(tallies: &[Tally]) -> Tally {
+fn total(tallies: &[TrafficCounters]) -> TrafficCounters {
     let gossip = MessageKind::ALL.iter().zip(tallies).filter(|(kind, _)| !kind.is_for_observers());
-    gossip.fold(Tally::default(), |sum, (_, tally)| Tally {
-        messages: sum.messages + tally.messages,
-        bytes: sum.bytes + tally.bytes,
+    gossip.fold(TrafficCounters::default(), |sum, (_, traffic)| TrafficCounters {
+        messages: sum.messages + traffic.messages,
+        bytes: sum.bytes + traffic.bytes,
     })
 }

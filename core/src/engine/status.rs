@@ -6,7 +6,7 @@ use crate::membership::Member;
 use crate::ordered::Set;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::wire::Report;
+use crate::wire::StatusReport;
 use alloc::collections::BTreeMap;
 
 impl<S: State> Engine<S> {
@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the members with a pending probe, each with the time at which the probe started.
-    #[doc(alias = "pending probes")]
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn unanswered(&self) -> impl Iterator<Item = (&NodeId, Instant)> {
         self.pending_probes().map(|probe| (probe.id, probe.since))
     }
@@ -63,8 +63,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if a rumor or a delta is pending for any peer.
-    #[doc(alias = "has pending data")]
-    pub fn owes_payload(&self) -> bool {
+    pub fn has_pending_data(&self) -> bool {
         self.outboxes.has_updates_or_repair_batch()
     }
 
@@ -79,8 +78,8 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns this node's response to a status request.
-    pub fn report(&self, now: Instant) -> Report {
-        Report {
+    pub fn report(&self, now: Instant) -> StatusReport {
+        StatusReport {
             version: self.state.version().writes,
             store: self.state.version().hash,
             members: self.membership.list().hash(),
@@ -94,14 +93,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the latest status response of each member, with the time at which it was received.
-    pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, Report)> {
+    pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, StatusReport)> {
         &self.status_reports
     }
 
     /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
     /// in [`reports`](Self::reports).
-    #[doc(alias = "status request")]
-    pub fn survey(&mut self, count: u32, now: Instant) {
+    pub fn request_status(&mut self, count: u32, now: Instant) {
         self.advance_time(now);
         for id in self.membership.next_status_request_targets(count) {
             self.outbox(&id).is_status_request_pending = true;

@@ -45,7 +45,7 @@ impl Membership {
         from: &NodeId,
         now: Instant,
     ) -> DeathReportVerdict {
-        let ours = self.list.member(&reported.id).filter(|ours| reported.standing() > ours.standing());
+        let ours = self.list.member(&reported.id).filter(|ours| reported.precedence() > ours.precedence());
         // A member's report of its own departure is always trusted.
         let is_trusted = reported.id == *from
             || self.list.is_active(from)

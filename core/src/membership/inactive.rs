@@ -61,7 +61,7 @@ impl InactiveMembers {
         if known.is_none() && self.purged.get(&received.id).is_some_and(is_purged) {
             return true;
         }
-        if !received.status.is_gone() {
+        if !received.status.is_inactive() {
             return false;
         }
         if known.is_none() && inactive_for >= forget {
@@ -69,7 +69,7 @@ impl InactiveMembers {
         }
         // An outdated record can still carry newer metadata, but its age does not apply to the current
         // incarnation.
-        if known.is_none_or(|ours| received.standing() > ours.standing()) {
+        if known.is_none_or(|ours| received.precedence() > ours.precedence()) {
             let since = now - inactive_for;
             let at = self.inactive_since.or_insert_with(received.id.clone(), || since);
             *at = since.min(*at);

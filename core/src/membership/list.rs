@@ -232,7 +232,7 @@ impl Members {
         let before = self.0.record(&member.id).cloned();
         let after = match &before {
             Some(before) => {
-                let joined = before.joined(&member);
+                let joined = before.merged(&member);
                 if joined == **before {
                     return None;
                 }
@@ -406,7 +406,7 @@ impl MemberList {
         for accuser in &self.records[at].accusers {
             self.accusers_hash ^= hash::chain(self.record_hashes[at], accuser.table_hash());
         }
-        if !self.records[at].status.is_gone() {
+        if !self.records[at].status.is_inactive() {
             let hash = self.record_hashes[at];
             self.live_members_hash.toggle(hash);
             self.bucket_hashes.resize(PARTS_MAX, 0);
@@ -424,7 +424,7 @@ impl FromIterator<Member> for Members {
         sort_by(&mut sorted, |a, b| a.id.cmp(&b.id));
         for member in sorted {
             match list.records.last_mut() {
-                Some(last) if last.id == member.id => *last = Arc::new(last.joined(&member)),
+                Some(last) if last.id == member.id => *last = Arc::new(last.merged(&member)),
                 _ => list.records.push(Arc::new(member)),
             }
         }

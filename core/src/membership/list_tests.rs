@@ -90,7 +90,7 @@ fn cached_part_hashes_match_the_records() {
     list.forget(&NodeId::new("n9").expect("valid"));
     for parts in [1, 4, 64, PARTS_MAX] {
         let mut hashes = alloc::vec![0; parts];
-        for member in list.iter().filter(|member| !member.status.is_gone()) {
+        for member in list.iter().filter(|member| !member.status.is_inactive()) {
             hashes[usize::from(hash_bucket_of(&member.id)) % parts] ^= member.hash() as u32;
         }
         assert_eq!(list.bucket_hashes(parts), hashes, "{parts} parts");

@@ -60,8 +60,7 @@ impl Status {
     }
 
     /// Returns `true` if the member is down or has left.
-    #[doc(alias = "is_inactive")]
-    pub fn is_gone(self) -> bool {
+    pub fn is_inactive(self) -> bool {
         matches!(self, Self::Down | Self::Left)
     }
 
@@ -86,7 +85,7 @@ impl fmt::Display for Status {
 
 /// A member's record: its status, its accusers, and its tags and services.
 ///
-/// When two records of one member are merged, the one with the greater [`standing`](Self::standing) wins.
+/// When two records of one member are merged, the one with the greater [`precedence`](Self::precedence) wins.
 /// That compares the incarnation, then the status, and then fields that differ only if two nodes claim the
 /// same name. The accusers of one suspicion are combined. The metadata with the later version is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,9 +167,8 @@ impl Member {
 
     /// Returns the merge of two records of the same member. The operation is commutative, associative and
     /// idempotent.
-    #[doc(alias = "merge")]
-    pub fn joined(&self, other: &Self) -> Self {
-        let (mut joined, lesser) = match self.standing().cmp(&other.standing()) {
+    pub fn merged(&self, other: &Self) -> Self {
+        let (mut joined, lesser) = match self.precedence().cmp(&other.precedence()) {
             Ordering::Less => (other.clone(), self),
             Ordering::Greater => (self.clone(), other),
             Ordering::Equal => {
@@ -195,12 +193,11 @@ impl Member {
 
     /// Returns `true` if merging this record into `other` would change `other`.
     pub fn adds_to(&self, other: &Self) -> bool {
-        self != other && other.joined(self) != *other
+        self != other && other.merged(self) != *other
     }
 
     /// Returns the record's precedence in a merge: all fields that are totally ordered.
-    #[doc(alias = "precedence")]
-    pub fn standing(&self) -> impl Ord + use<'_> {
+    pub fn precedence(&self) -> impl Ord + use<'_> {
         (self.incarnation, self.status, self.generation, &self.address, &self.relay)
     }
 

@@ -52,7 +52,7 @@ impl Membership {
     pub(crate) fn new(mut own: Member, mut list: Members, now: Instant) -> Self {
         let id = own.id.clone();
         let metadata = OwnMetadata::new(!own.is_client());
-        if let Some(before) = list.member(&id).filter(|before| before.standing() > own.standing()) {
+        if let Some(before) = list.member(&id).filter(|before| before.precedence() > own.precedence()) {
             // Supersede the record of an earlier generation, which may say that this node is gone.
             own.incarnation = before.incarnation.next();
         }
@@ -108,7 +108,7 @@ impl Membership {
             if is_same_run && after.status == Status::Alive && is_later {
                 self.detector.on_refuted(&after.id, tuning);
             }
-            let was_gone = is_back && before.as_ref().is_some_and(|before| before.status.is_gone());
+            let was_gone = is_back && before.as_ref().is_some_and(|before| before.status.is_inactive());
             self.update_death_tracking(after, was_gone, now);
             self.clear_refusals_unless_suspect(after);
             self.track_status(after, now);
@@ -169,7 +169,7 @@ impl Membership {
         let is_client = |member: &&Member| {
             member.is_light_client() && !record.is_light_client() && member.id != self.own_id
         };
-        let gone = oldest.filter(|member| member.status.is_gone());
+        let gone = oldest.filter(|member| member.status.is_inactive());
         gone.or_else(|| self.list.iter().rfind(is_client)).map(|member| member.id.clone())
     }
 

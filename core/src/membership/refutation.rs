@@ -44,15 +44,15 @@ impl Membership {
         now: Instant,
     ) -> OwnRecordVerdict {
         let own = self.own();
-        if record.standing() <= own.standing() {
+        if record.precedence() <= own.precedence() {
             return OwnRecordVerdict::Known;
         }
         // Only one node can listen at an address, so a record with this node's address describes this node.
         // Client nodes have no address, so their records may always describe another node.
         let is_elsewhere = record.address.is_none() || record.address != own.address;
         let is_other = record.generation != own.generation && is_elsewhere;
-        let is_gone = matches!(record.status, Status::Down | Status::Left);
-        if is_other && !is_gone && self.has_lost_name_conflict(record, tuning, now) {
+        let is_inactive = matches!(record.status, Status::Down | Status::Left);
+        if is_other && !is_inactive && self.has_lost_name_conflict(record, tuning, now) {
             return OwnRecordVerdict::Lost;
         }
         let was_wronged = !is_other && record.generation == own.generation;

@@ -73,7 +73,7 @@ impl<T: Merge> MergeRegister<T> {
         let stored = self.stored_values(engine.state())?;
         let (result, changed) = apply_update(&stored, self.unknown_fields, change)?;
         if let Some(value) = changed {
-            engine.put(&self.key, encode(&value)?, None, now)?;
+            engine.set_multi_value(&self.key, encode(&value)?, None, now)?;
         }
         Ok(result)
     }

@@ -27,7 +27,7 @@
 //! marked it as seen without storing it, and would therefore treat it as deleted. Adjacent key ranges are
 //! merged when they contain the same sequence numbers, so a writer normally has a single range.
 
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::runs::SequenceSet;
 use super::write::Dot;
 use crate::base::record;
@@ -114,9 +114,9 @@ pub(super) static NOTHING: SeenSequences =
     SeenSequences { first_key_range: SequenceSet::EMPTY, later_key_ranges: Vec::new() };
 
 impl SeenSequences {
-    /// Returns the sequence numbers seen in the key range that contains the entry key `place`.
-    pub(super) fn at_entry_key(&self, place: &str) -> &SequenceSet {
-        match self.later_key_ranges.partition_point(|range| *range.start_key <= *place) {
+    /// Returns the sequence numbers seen in the key range that contains the entry key `entry_key`.
+    pub(super) fn at_entry_key(&self, entry_key: &str) -> &SequenceSet {
+        match self.later_key_ranges.partition_point(|range| *range.start_key <= *entry_key) {
             0 => &self.first_key_range,
             n => &self.later_key_ranges[n - 1].sequences,
         }
@@ -166,8 +166,9 @@ impl SeenSequences {
     /// range boundaries of the other.
     #[inline(never)]
     pub(super) fn join_cost_bound(&self, other: &Self) -> u64 {
-        let len_at = |place: &str| {
-            (self.at_entry_key(place).interval_count() + other.at_entry_key(place).interval_count()) as u64
+        let len_at = |entry_key: &str| {
+            (self.at_entry_key(entry_key).interval_count() + other.at_entry_key(entry_key).interval_count())
+                as u64
         };
         let ranges = self.later_key_ranges.iter().chain(&other.later_key_ranges);
         len_at("") + ranges.map(|range| len_at(&range.start_key)).sum::<u64>()
@@ -208,18 +209,18 @@ impl SeenSequences {
         }
         let mut joined = Self::default();
         let mut next = Some("");
-        while let Some(place) = next {
-            let mut runs = self.at_entry_key(place).clone();
-            if place >= start && end.is_none_or(|end| place < end) {
-                runs.join(other.at_entry_key(place));
+        while let Some(entry_key) = next {
+            let mut runs = self.at_entry_key(entry_key).clone();
+            if entry_key >= start && end.is_none_or(|end| entry_key < end) {
+                runs.join(other.at_entry_key(entry_key));
             }
-            if place.is_empty() {
+            if entry_key.is_empty() {
                 joined.first_key_range = runs;
             } else {
-                joined.later_key_ranges.push(SeenRange { start_key: place.into(), sequences: runs });
+                joined.later_key_ranges.push(SeenRange { start_key: entry_key.into(), sequences: runs });
             }
-            let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > place));
-            next = [self.next_range_start(place), other.next_range_start(place)]
+            let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > entry_key));
+            next = [self.next_range_start(entry_key), other.next_range_start(entry_key)]
                 .into_iter()
                 .chain(bounds)
                 .flatten()
@@ -229,9 +230,9 @@ impl SeenSequences {
         *self = joined;
     }
 
-    /// Returns the start of the first key range that begins after the entry key `place`.
-    fn next_range_start(&self, place: &str) -> Option<&str> {
-        let at = self.later_key_ranges.partition_point(|range| *range.start_key <= *place);
+    /// Returns the start of the first key range that begins after the entry key `entry_key`.
+    fn next_range_start(&self, entry_key: &str) -> Option<&str> {
+        let at = self.later_key_ranges.partition_point(|range| *range.start_key <= *entry_key);
         self.later_key_ranges.get(at).map(|range| &*range.start_key)
     }
 
@@ -282,7 +283,7 @@ impl SeenSequences {
 
     /// Returns a copy of this causal context that is restricted to the keys in `start..end`.
     pub(super) fn restricted_to_keys(&self, start: &str, end: Option<&str>) -> Self {
-        let within = |place: &str| place > start && end.is_none_or(|end| place < end);
+        let within = |entry_key: &str| entry_key > start && end.is_none_or(|end| entry_key < end);
         let from = self.later_key_ranges.iter().filter(|range| within(&range.start_key));
         Self { first_key_range: self.at_entry_key(start).clone(), later_key_ranges: from.cloned().collect() }
     }
@@ -411,9 +412,9 @@ impl CausalContext {
         (0..).zip(&self.writers)
     }
 
-    /// Returns `true` if the write `dot` has been seen in the key range that contains the entry key `place`.
-    pub(super) fn contains(&self, dot: Dot, place: &Place) -> bool {
-        self.get(dot.writer).seen.at_entry_key(place.as_str()).contains(dot.sequence)
+    /// Returns `true` if the write `dot` has been seen in the key range that contains the entry key `entry_key`.
+    pub(super) fn contains(&self, dot: Dot, entry_key: &EntryKey) -> bool {
+        self.get(dot.writer).seen.at_entry_key(entry_key.as_str()).contains(dot.sequence)
     }
 
     /// Records that a sync request does not list the writers with the local indexes `ids`.
@@ -503,7 +504,7 @@ mod tests {
     #[test]
     fn key_range_operations_match_the_model() {
         let mut rng = Rng::new(1);
-        let places = ["", "a", "b", "c", "d"];
+        let entry_keys = ["", "a", "b", "c", "d"];
         for _ in 0..500 {
             let mut draw = || {
                 let mut seen = SeenSequences::default();
@@ -516,8 +517,8 @@ mod tests {
                     if start < end {
                         seen.join(
                             &SeenSequences { first_key_range: runs, later_key_ranges: Vec::new() },
-                            places[start],
-                            places.get(end).copied(),
+                            entry_keys[start],
+                            entry_keys.get(end).copied(),
                         );
                         sets[start..end].iter_mut().for_each(|set| set.extend([number, number + 1]));
                     }
@@ -529,23 +530,23 @@ mod tests {
             let numbers =
                 |runs: &SequenceSet| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
             for n in 0..5 {
-                assert_eq!(numbers(a.at_entry_key(places[n])), in_a[n]);
+                assert_eq!(numbers(a.at_entry_key(entry_keys[n])), in_a[n]);
                 let rest = (n..5).flat_map(|n| &in_a[n] - &in_b[n]).collect::<BTreeSet<u32>>();
-                assert_eq!(numbers(&a.without(&b, places[n])), rest);
+                assert_eq!(numbers(&a.without(&b, entry_keys[n])), rest);
             }
             let start = rng.below(5) as usize;
             let end = 1 + rng.below(5) as usize;
             let mut joined = a.clone();
-            let end_text = places.get(end).map(ToString::to_string);
+            let end_text = entry_keys.get(end).map(ToString::to_string);
             joined.join(
-                &b.restricted_to_keys(places[start], end_text.as_deref()),
-                places[start],
+                &b.restricted_to_keys(entry_keys[start], end_text.as_deref()),
+                entry_keys[start],
                 end_text.as_deref(),
             );
             for n in 0..5 {
                 let within = (start..end).contains(&n);
                 let expected = if within { &in_a[n] | &in_b[n] } else { in_a[n].clone() };
-                assert_eq!(numbers(joined.at_entry_key(places[n])), expected);
+                assert_eq!(numbers(joined.at_entry_key(entry_keys[n])), expected);
             }
             assert!(
                 joined.later_key_ranges.windows(2).all(|pair| pair[0].sequences != pair[1].sequences),

@@ -69,10 +69,12 @@ impl Store {
     }
 
     /// Returns the number of writes that the first sync still has to deliver for the key range that contains
-    /// `place`.
-    fn missing_write_count_at(&self, place: &str) -> u64 {
+    /// `entry_key`.
+    fn missing_write_count_at(&self, entry_key: &str) -> u64 {
         let missing = |(id, target): (&u32, &SeenSequences)| {
-            target.at_entry_key(place).without(self.seen_including_unconfirmed(*id).at_entry_key(place))
+            target
+                .at_entry_key(entry_key)
+                .without(self.seen_including_unconfirmed(*id).at_entry_key(entry_key))
         };
         self.first_sync_deficit.iter().map(|entry| missing(entry).sequence_count()).sum()
     }

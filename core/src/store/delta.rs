@@ -1,6 +1,6 @@
 //! The messages that stores exchange.
 //!
-//! A [`Rumor`] broadcasts a write. A [`Question`] is a sync request, which describes the requester's causal
+//! A [`Rumor`] broadcasts a write. A [`SyncRequest`] describes the requester's causal
 //! context. A [`RepairBatch`] is the response to a sync request, with the writes that the requester
 //! is missing. A [`Delta`] carries rumors or a repair batch. It also has a table of writer IDs, so that each
 //! write can name its writer by a short index.
@@ -8,7 +8,7 @@
 //! The `rumors` and `repair` modules create and apply these messages.
 
 use super::context::WRITERS_MAX;
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::repair_items::{BatchEntry, BatchWrite, SeenFromWriter, StoredDots, WriterContext};
 use super::runs::SEQUENCE_MAX;
 use super::write::{Content, Dot, WireWrite, sorted_unique};
@@ -51,7 +51,7 @@ pub struct Delta {
 pub(super) struct Rumor {
     /// The key of the store entry that was written.
     #[serde(rename = "place")]
-    pub(super) entry_key: Place,
+    pub(super) entry_key: EntryKey,
     /// The writes that no other write in this rumor supersedes.
     #[serde(with = "record::list")]
     pub(super) writes: Vec<WireWrite>,
@@ -75,8 +75,7 @@ pub(super) struct Rumor {
 /// A sync request, which is the store's digest. It describes the requester's causal context, so that a peer
 /// can respond with the missing writes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[doc(alias = "sync request")]
-pub struct Question {
+pub struct SyncRequest {
     /// The requester's node name and generation. The response repeats them, so that a restarted node can
     /// ignore responses to requests from before its restart.
     #[serde(rename = "asker")]
@@ -154,8 +153,8 @@ pub(super) struct RepairBatch {
 /// Deserializers that limit the total size of each list, including nested lists.
 pub(super) mod read {
     use super::{
-        BatchEntry, BatchWrite, ENTRIES_MAX, Place, RUMOR_WRITES_MAX, Rumor, SeenFromWriter, StoredDots, Vec,
-        WRITERS_MAX, WriterContext, record,
+        BatchEntry, BatchWrite, ENTRIES_MAX, EntryKey, RUMOR_WRITES_MAX, Rumor, SeenFromWriter, StoredDots,
+        Vec, WRITERS_MAX, WriterContext, record,
     };
     use serde::{Deserialize, Deserializer};
 
@@ -176,7 +175,7 @@ pub(super) mod read {
     pub(super) fn entries<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<BatchEntry>, D::Error> {
         #[derive(Deserialize)]
         struct Entry(
-            Place,
+            EntryKey,
             #[serde(deserialize_with = "record::bounded::<ENTRIES_MAX, _, _>")] Vec<BatchWrite>,
         );
         let entries = record::deserialize_weighted_list(d, ENTRIES_MAX, |Entry(_, item)| item.len())?;
@@ -251,25 +250,25 @@ impl Delta {
     }
 
     /// Returns the writer, sequence number, entry key and content of each write in the delta.
-    pub fn writes(&self) -> impl Iterator<Item = (&Writer, u32, &Place, &Content)> {
+    pub fn writes(&self) -> impl Iterator<Item = (&Writer, u32, &EntryKey, &Content)> {
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(|sent| (&rumor.entry_key, sent)));
         let entries = self.repair_batch.iter().flat_map(|page| &page.entries);
         let listed = entries.flat_map(BatchEntry::missed_writes);
-        rumors.chain(listed).filter_map(|(place, WireWrite { dot, content, .. })| {
-            Some((self.writers.get(dot.writer as usize)?, dot.sequence, place, content))
+        rumors.chain(listed).filter_map(|(entry_key, WireWrite { dot, content, .. })| {
+            Some((self.writers.get(dot.writer as usize)?, dot.sequence, entry_key, content))
         })
     }
 
     /// Returns `true` if the delta contains the given write, or accounts for it as seen or superseded.
-    pub fn covers(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
+    pub fn covers(&self, writer: &Writer, sequence: u32, entry_key: &EntryKey) -> bool {
         let Some(writer) = self.writers.iter().position(|other| other == writer) else { return false };
         let dot = Dot { writer: writer as u32, sequence };
-        let at_place = self.rumors.iter().filter(|rumor| rumor.entry_key == *place);
+        let at_place = self.rumors.iter().filter(|rumor| rumor.entry_key == *entry_key);
         let context = self.repair_batch.iter().flat_map(|page| &page.sender_context);
         let mut context = context.filter(|context| context.writer_index == dot.writer);
         at_place.flat_map(Rumor::dots).any(|item| item == dot)
-            || context.any(|context| context.seen.at_entry_key(place.as_str()).contains(sequence))
+            || context.any(|context| context.seen.at_entry_key(entry_key.as_str()).contains(sequence))
     }
 
     /// Subtracts `span` from the remaining TTLs in all rumors.
@@ -338,7 +337,7 @@ impl Delta {
     /// Such a sender may supersede the writes of other writers, but is not trusted to mark those writes as
     /// seen. Their IDs therefore move from `Rumor::superseded_skippable` to `Rumor::superseded_prerequisites`.
     pub(super) fn restrict_to_writer(&mut self, only: u32) {
-        let is_free = |place: &Place| !place.key().starts_with(RESERVED_PREFIX);
+        let is_free = |entry_key: &EntryKey| !entry_key.key().starts_with(RESERVED_PREFIX);
         self.rumors.retain(|rumor| {
             is_free(&rumor.entry_key) && rumor.writes.iter().all(|write| write.dot.writer == only)
         });
@@ -389,8 +388,8 @@ impl Delta {
             .rumors
             .iter()
             .flat_map(|rumor| rumor.writes.iter().map(move |sent| (&rumor.entry_key, sent)));
-        for (place, sent) in rumors.chain(item) {
-            if !place.accepts_content(&sent.content) {
+        for (entry_key, sent) in rumors.chain(item) {
+            if !entry_key.accepts_content(&sent.content) {
                 return Err(InvalidDelta("write does not match the kind of its entry"));
             }
         }
@@ -429,7 +428,7 @@ impl WriterTable {
     }
 }
 
-impl Place {
+impl EntryKey {
     fn accepts_content(&self, content: &Content) -> bool {
         use crate::state::key::Kind;
         match content {

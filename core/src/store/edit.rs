@@ -5,7 +5,7 @@
 //! or a limit would be exceeded.
 
 use super::delta::Rumor;
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::recorder::ChangeSource;
 use super::runs::SEQUENCE_MAX;
 use super::value::Value;
@@ -93,15 +93,15 @@ impl Store {
         now: Instant,
     ) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::Register)?;
-        let place = Place::new(key, Kind::Register, "");
+        let entry_key = EntryKey::new(key, Kind::Register, "");
         let mut edit = self.begin_edit(now);
         edit.timestamp_override = Some(stamp);
         self.write(
             &mut edit,
-            &place,
+            &entry_key,
             Content::Value(value),
             self.expiry_time(ttl),
-            self.dots_of_entry(&place),
+            self.dots_of_entry(&entry_key),
         );
         Ok(self.finish_edit(edit))
     }
@@ -114,7 +114,7 @@ impl Store {
 
     /// Writes to a multi-value register, superseding all values that this node has seen. Each concurrent
     /// value has its own TTL.
-    pub fn put(
+    pub fn set_multi_value(
         &mut self,
         key: &Key,
         value: Value,
@@ -126,13 +126,18 @@ impl Store {
 
     /// Writes several values to a multi-value register as if they were concurrent, superseding all values
     /// that this node has seen. Use this to restore a register with conflicting values from a backup.
-    pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<Merged, WriteError> {
+    pub fn set_concurrent_values(
+        &mut self,
+        key: &Key,
+        values: Vec<Value>,
+        now: Instant,
+    ) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::MultiValue)?;
-        let place = Place::new(key, Kind::MultiValue, "");
+        let entry_key = EntryKey::new(key, Kind::MultiValue, "");
         let mut edit = self.begin_edit(now);
-        let mut replaced = self.dots_of_entry(&place);
+        let mut replaced = self.dots_of_entry(&entry_key);
         for value in values {
-            self.write(&mut edit, &place, Content::Value(value), NEVER, core::mem::take(&mut replaced));
+            self.write(&mut edit, &entry_key, Content::Value(value), NEVER, core::mem::take(&mut replaced));
         }
         Ok(self.finish_edit(edit))
     }
@@ -147,19 +152,19 @@ impl Store {
         now: Instant,
     ) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
-        let place = Place::of_element(key, element);
-        let was_in = self.is_live_set_element(&place);
+        let entry_key = EntryKey::of_element(key, element);
+        let was_in = self.is_live_set_element(&entry_key);
         let size = self
             .set_and_counter_totals
-            .get(place.key_and_kind_prefix())
+            .get(entry_key.key_and_kind_prefix())
             .map_or(0, |group| group.visible_entry_count);
         if size >= self.limits.elements && !was_in {
             return Err(WriteError::SetFull(key.clone(), self.limits.elements));
         }
         // Adding an existing element is still a write, because it must win against a concurrent remove.
         let mut edit = self.begin_edit(now);
-        let replaced = self.dots_of_entry(&place);
-        self.write(&mut edit, &place, Content::Element, self.expiry_time(ttl), replaced);
+        let replaced = self.dots_of_entry(&entry_key);
+        self.write(&mut edit, &entry_key, Content::Element, self.expiry_time(ttl), replaced);
         Ok((!was_in, self.finish_edit(edit)))
     }
 
@@ -169,18 +174,18 @@ impl Store {
     /// only by the wall clock.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
-        let mut places = self.unsorted_elements.reorderings_of(key, element);
-        places.push(Place::of_element(key, element));
+        let mut entry_keys = self.unsorted_elements.reorderings_of(key, element);
+        entry_keys.push(EntryKey::of_element(key, element));
         let mut was_in = false;
         let mut tombstones = Vec::new();
         let mut edit = self.begin_edit(now);
-        for place in &places {
-            if self.is_live_set_element(place) {
+        for entry_key in &entry_keys {
+            if self.is_live_set_element(entry_key) {
                 was_in = true;
-                self.write_tombstone(&mut edit, place);
+                self.write_tombstone(&mut edit, entry_key);
             }
-            self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(place));
-            tombstones.extend(self.dots_of_entry(place));
+            self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(entry_key));
+            tombstones.extend(self.dots_of_entry(entry_key));
         }
         self.removals.record(&tombstones);
         Ok((was_in, self.finish_edit(edit)))
@@ -219,16 +224,22 @@ impl Store {
                 return Ok((true, merged));
             }
             Addition::Siblings { values, offset } if self.values(key).len() == offset => {
-                let place = Place::new(key, Kind::MultiValue, "");
+                let entry_key = EntryKey::new(key, Kind::MultiValue, "");
                 for value in values {
-                    self.write(&mut edit, &place, Content::Value(value), NEVER, Vec::new());
+                    self.write(&mut edit, &entry_key, Content::Value(value), NEVER, Vec::new());
                 }
             }
             Addition::Elements(elements) => {
                 for element in &elements {
-                    let place = Place::of_element(key, element);
-                    if !self.is_live_set_element(&place) {
-                        self.write(&mut edit, &place, Content::Element, NEVER, self.dots_of_entry(&place));
+                    let entry_key = EntryKey::of_element(key, element);
+                    if !self.is_live_set_element(&entry_key) {
+                        self.write(
+                            &mut edit,
+                            &entry_key,
+                            Content::Element,
+                            NEVER,
+                            self.dots_of_entry(&entry_key),
+                        );
                     }
                 }
             }
@@ -246,14 +257,14 @@ impl Store {
     ) -> Result<(i64, Merged), WriteError> {
         let mut edit = self.begin_edit(now);
         self.renew_writer_if_exhausted();
-        let place = Place::new(key, Kind::Counter, &self.writer().to_string());
+        let entry_key = EntryKey::new(key, Kind::Counter, &self.writer().to_string());
         let sum = self
             .set_and_counter_totals
-            .get(place.key_and_kind_prefix())
+            .get(entry_key.key_and_kind_prefix())
             .map_or(0, |group| group.counter_value);
         let overflow = || WriteError::CounterOverflow(key.clone());
         let sum = i64::try_from(sum + i128::from(by)).map_err(|_| overflow())?;
-        let standing = self.entry(&place).iter().find_map(|write| match write.content {
+        let standing = self.entry(&entry_key).iter().find_map(|write| match write.content {
             Content::Total { start, total } if write.dot.writer == self.own_writer_index => {
                 Some((write, start, total))
             }
@@ -264,11 +275,11 @@ impl Store {
                 (Vec::from([write.dot]), write.expires_at, start, total.checked_add(by).ok_or_else(overflow)?)
             }
             None => {
-                let over = self.entry(&place).iter().filter(|write| write.content == Content::Deleted);
+                let over = self.entry(&entry_key).iter().filter(|write| write.content == Content::Deleted);
                 (over.map(|write| write.dot).collect(), self.expiry_time(ttl), self.last_own_sequence + 1, by)
             }
         };
-        self.write(&mut edit, &place, Content::Total { start, total }, ends, replaced);
+        self.write(&mut edit, &entry_key, Content::Total { start, total }, ends, replaced);
         Ok((sum, self.finish_edit(edit)))
     }
 
@@ -278,8 +289,8 @@ impl Store {
     /// only by the wall clock.
     pub fn delete(&mut self, key: &Key, now: Instant) -> (bool, Merged) {
         let mut edit = self.begin_edit(now);
-        for place in self.visible_entry_keys(key) {
-            self.write_tombstone(&mut edit, &place);
+        for entry_key in self.visible_entry_keys(key) {
+            self.write_tombstone(&mut edit, &entry_key);
         }
         let had_value = !edit.rumors.is_empty();
         if !self.estimates.tombstones.is_empty() {
@@ -294,9 +305,9 @@ impl Store {
     /// same value as before.
     #[doc(hidden)]
     pub fn delete_losers(&mut self, key: &Key, ids: &[u64], now: Instant) -> Merged {
-        let place = Place::new(key, Kind::Register, "");
+        let entry_key = EntryKey::new(key, Kind::Register, "");
         let (_, winner) = self.register_writes(key);
-        let mut losers = self.dots_of_entry(&place);
+        let mut losers = self.dots_of_entry(&entry_key);
         losers.retain(|dot| {
             let id = self.context.hash_dot(*dot);
             Some(id) != winner && ids.contains(&id)
@@ -304,7 +315,7 @@ impl Store {
         let mut edit = self.begin_edit(now);
         if !losers.is_empty() {
             let ends = self.tombstone_purge_time(&Content::Deleted);
-            self.write(&mut edit, &place, Content::Deleted, ends, losers);
+            self.write(&mut edit, &entry_key, Content::Deleted, ends, losers);
         }
         self.finish_edit(edit)
     }
@@ -317,8 +328,8 @@ impl Store {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<Merged, WriteError> {
-        let place = Place::new(key, kind, "");
-        let standing = self.entry(&place);
+        let entry_key = EntryKey::new(key, kind, "");
+        let standing = self.entry(&entry_key);
         let replaced: Vec<Dot> = standing.iter().map(|write| write.dot).collect();
         // An existing value of this kind already shows that the kind is valid. Skip `check_kind` in that
         // case, because its lookup takes almost a microsecond in a large store.
@@ -326,20 +337,20 @@ impl Store {
             self.check_kind(key, kind)?;
         }
         let mut edit = self.begin_edit(now);
-        self.write(&mut edit, &place, Content::Value(value), self.expiry_time(ttl), replaced);
+        self.write(&mut edit, &entry_key, Content::Value(value), self.expiry_time(ttl), replaced);
         Ok(self.finish_edit(edit))
     }
 
     /// Rewrites the value of the write `lost` under a new write ID, so that it replicates again. This
     /// restores a value that a peer has lost even though it was never deleted.
-    pub(super) fn rewrite_lost_value(&mut self, place: &Place, lost: Dot) -> Option<Rumor> {
-        let write = self.entry(place).iter().find(|write| write.dot == lost)?.clone();
+    pub(super) fn rewrite_lost_value(&mut self, entry_key: &EntryKey, lost: Dot) -> Option<Rumor> {
+        let write = self.entry(entry_key).iter().find(|write| write.dot == lost)?.clone();
         // Do not restore tombstones or values with a TTL. The peer may have purged or expired them normally.
         if write.content.is_delete() || write.expires_at != NEVER {
             return None;
         }
         let mut edit = Edit::default();
-        self.write(&mut edit, place, write.content, write.expires_at, Vec::from([lost]));
+        self.write(&mut edit, entry_key, write.content, write.expires_at, Vec::from([lost]));
         self.repair.restored_value_count += 1;
         edit.rumors.pop()
     }
@@ -359,29 +370,29 @@ impl Store {
         ttl.map_or(NEVER, |ttl| self.now + ttl)
     }
 
-    /// Writes a tombstone that supersedes all writes at `place`.
+    /// Writes a tombstone that supersedes all writes at `entry_key`.
     ///
     /// When deleting another writer's counter subtotal, the tombstone records the removed amount, because
     /// concurrent increments may still arrive. That cannot happen for this store's own subtotal, which gets a
     /// plain tombstone.
-    fn write_tombstone(&mut self, edit: &mut Edit, place: &Place) {
-        let content = match place.kind() {
-            Kind::Counter if place.element_or_writer_suffix() != self.writer().to_string() => {
-                counter::counter_tombstone(self.entry(place), &self.seen_from_subtotal_writer(place))
+    fn write_tombstone(&mut self, edit: &mut Edit, entry_key: &EntryKey) {
+        let content = match entry_key.kind() {
+            Kind::Counter if entry_key.element_or_writer_suffix() != self.writer().to_string() => {
+                counter::counter_tombstone(self.entry(entry_key), &self.seen_from_subtotal_writer(entry_key))
             }
             _ => Content::Deleted,
         };
         let ends = self.tombstone_purge_time(&content);
-        self.write(edit, place, content, ends, self.dots_of_entry(place));
+        self.write(edit, entry_key, content, ends, self.dots_of_entry(entry_key));
     }
 
     /// Deletes the entries in which one of `dots` is an estimated tombstone, whose value could otherwise return.
     fn supersede_estimated_tombstones(&mut self, edit: &mut Edit, dots: Vec<Dot>) {
         for dot in dots {
-            if let Some(place) = self.entries.entry_key_of(dot).cloned()
-                && self.estimates.contains(&place, dot)
+            if let Some(entry_key) = self.entries.entry_key_of(dot).cloned()
+                && self.estimates.contains(&entry_key, dot)
             {
-                self.write_tombstone(edit, &place);
+                self.write_tombstone(edit, &entry_key);
             }
         }
     }
@@ -390,47 +401,55 @@ impl Store {
     /// broadcast. Each acknowledgement replaces a long-lived counter tombstone with an ordinary tombstone.
     pub(super) fn acknowledge_subtotal_deletes(&mut self, merged: &mut Merged) -> Vec<Rumor> {
         let mut edit = Edit::default();
-        for place in core::mem::take(&mut self.own_subtotals_deleted_by_peers) {
-            let entry = self.entry(&place);
+        for entry_key in core::mem::take(&mut self.own_subtotals_deleted_by_peers) {
+            let entry = self.entry(&entry_key);
             let is_noted = entry.iter().any(|write| matches!(write.content, Content::Taken(_)));
             if is_noted && counter::counter_subtotal(entry).is_none() {
-                self.write_tombstone(&mut edit, &place);
+                self.write_tombstone(&mut edit, &entry_key);
             }
         }
         merged.changes.append(&mut edit.outcome.changes);
         edit.rumors
     }
 
-    /// Returns the IDs of the writes stored under the entry key `place`.
-    fn dots_of_entry(&self, place: &Place) -> Vec<Dot> {
-        self.entry(place).iter().map(|write| write.dot).collect()
+    /// Returns the IDs of the writes stored under the entry key `entry_key`.
+    fn dots_of_entry(&self, entry_key: &EntryKey) -> Vec<Dot> {
+        self.entry(entry_key).iter().map(|write| write.dot).collect()
     }
 
     /// Returns the IDs of the writes of every kind that are stored under `key`.
     fn dots_of_key(&self, key: &Key) -> Vec<Dot> {
-        let start = Place::format_key_and_kind_prefix(key.as_str(), Kind::ALL[0]);
-        let entries = self.entries.iter_from(&start).take_while(|(place, _)| place.key() == key.as_str());
+        let start = EntryKey::format_key_and_kind_prefix(key.as_str(), Kind::ALL[0]);
+        let entries =
+            self.entries.iter_from(&start).take_while(|(entry_key, _)| entry_key.key() == key.as_str());
         entries.flat_map(|(_, entry)| entry).map(|write| write.dot).collect()
     }
 
     /// Makes a local write that supersedes `replaced`.
-    fn write(&mut self, edit: &mut Edit, place: &Place, content: Content, ends: Instant, replaced: Vec<Dot>) {
+    fn write(
+        &mut self,
+        edit: &mut Edit,
+        entry_key: &EntryKey,
+        content: Content,
+        ends: Instant,
+        replaced: Vec<Dot>,
+    ) {
         self.renew_writer_if_exhausted();
         self.last_own_sequence += 1;
         let dot = Dot { writer: self.own_writer_index, sequence: self.last_own_sequence };
         let stamp = if let Some(stamp) = edit.timestamp_override {
             stamp
-        } else if matches!(content, Content::Value(_)) || self.recording.records_entry(place) {
+        } else if matches!(content, Content::Value(_)) || self.recording.records_entry(entry_key) {
             self.clock.tick(self.unix(self.now))
         } else {
             Hlc::default()
         };
         let write = Write { dot, stamp, expires_at: ends, content };
-        let rumor = self.create_local_rumor(place, &write, &replaced);
-        self.report_write_receipt(dot, Some(place), stamp, ChangeSource::Local);
+        let rumor = self.create_local_rumor(entry_key, &write, &replaced);
+        self.report_write_receipt(dot, Some(entry_key), stamp, ChangeSource::Local);
         self.recording.next_change_source = ChangeSource::Local;
-        edit.outcome.changes.extend(self.change_entry(place, &replaced, Vec::from([write])));
-        self.record_own_write(place, &rumor.writes[0]);
+        edit.outcome.changes.extend(self.change_entry(entry_key, &replaced, Vec::from([write])));
+        self.record_own_write(entry_key, &rumor.writes[0]);
         self.mark_removed_unconfirmed_as_seen();
         edit.rumors.push(rumor);
     }

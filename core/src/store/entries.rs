@@ -4,7 +4,7 @@
 //! the two indexes refer to them by slot number. Each entry key is therefore stored once, and an index's spare
 //! capacity costs a few bytes per entry. Slot numbers are not visible outside this module.
 
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::small_str::SmallStr;
 use super::sorted_list::{Order, Position, SortedList};
 use super::write::{Dot, Siblings, Write};
@@ -30,7 +30,7 @@ pub(super) struct Entries {
 
 #[derive(Debug, Clone)]
 struct Slot {
-    entry_key: Place,
+    entry_key: EntryKey,
     writes: Siblings,
 }
 
@@ -85,19 +85,19 @@ impl Entries {
         self.by_dot.len()
     }
 
-    /// Returns the writes stored under `place`, or an empty slice if there is no such entry.
-    pub(super) fn get(&self, place: &Place) -> &[Write] {
-        self.search_key(place.as_small_str())
+    /// Returns the writes stored under `entry_key`, or an empty slice if there is no such entry.
+    pub(super) fn get(&self, entry_key: &EntryKey) -> &[Write] {
+        self.search_key(entry_key.as_small_str())
             .map_or(&[], |position| &self.slots[self.by_key[position].slot].writes)
     }
 
     /// Returns an iterator over all entries, in key order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Place, &[Write])> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&EntryKey, &[Write])> {
         self.iter_from("")
     }
 
     /// Returns an iterator over the entries whose keys are greater than or equal to `start`, in key order.
-    pub(super) fn iter_from(&self, start: &str) -> impl Iterator<Item = (&Place, &[Write])> + use<'_> {
+    pub(super) fn iter_from(&self, start: &str) -> impl Iterator<Item = (&EntryKey, &[Write])> + use<'_> {
         let (Ok(position) | Err(position)) = self.search_key(&SmallStr::new(start));
         self.by_key
             .iter_from(position)
@@ -106,12 +106,12 @@ impl Entries {
     }
 
     /// Returns the entry key of the write `dot`, or `None` if the write is not stored.
-    pub(super) fn entry_key_of(&self, dot: Dot) -> Option<&Place> {
+    pub(super) fn entry_key_of(&self, dot: Dot) -> Option<&EntryKey> {
         self.slot_of(dot).map(|slot| &self.slots[slot].entry_key)
     }
 
     /// Returns the ID and entry key of each stored write in `dots`, ordered by ID.
-    pub(super) fn entry_keys_of(&self, dots: RangeInclusive<Dot>) -> impl Iterator<Item = (Dot, &Place)> {
+    pub(super) fn entry_keys_of(&self, dots: RangeInclusive<Dot>) -> impl Iterator<Item = (Dot, &EntryKey)> {
         let (Ok(position) | Err(position)) = self.search_dot(*dots.start());
         let within = self.by_dot.iter_from(position).take_while(move |(dot, _)| dot <= dots.end());
         within.map(|(dot, slot)| (dot, &self.slots[slot].entry_key))
@@ -123,22 +123,22 @@ impl Entries {
         self.slots[slot].writes.find_mut(dot).map(|write| mem::replace(&mut write.expires_at, ends))
     }
 
-    /// Removes the writes whose IDs are in `gone` from the entry at `place`, and adds the writes in `more`.
+    /// Removes the writes whose IDs are in `gone` from the entry at `entry_key`, and adds the writes in `more`.
     /// Creates or removes the entry as needed.
     ///
     /// Returns the removed writes, and the results of `summarize` for the entry before and after the change.
     pub(super) fn replace_writes<T>(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         gone: &[Dot],
         more: Vec<Write>,
         summarize: impl Fn(&[Write]) -> T,
     ) -> (Vec<Write>, T, T) {
-        let slot = match self.search_key(place.as_small_str()) {
+        let slot = match self.search_key(entry_key.as_small_str()) {
             Ok(position) => self.by_key[position].slot,
             Err(position) => {
                 let slot = u32::try_from(self.len()).expect("a store has fewer than 2^32 entries");
-                self.slots.push(Slot { entry_key: place.clone(), writes: Siblings::default() });
+                self.slots.push(Slot { entry_key: entry_key.clone(), writes: Siblings::default() });
                 self.by_key.insert(position, KeyIndexItem { slot, abbreviated_key: 0 }, &self.slots);
                 slot
             }

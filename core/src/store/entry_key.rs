@@ -22,10 +22,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 /// kind of value, and a suffix. The suffix is the element for a set, the writer ID for a counter, and empty
 /// otherwise.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(alias = "entry key")]
-pub struct Place(SmallStr);
+pub struct EntryKey(SmallStr);
 
-impl Place {
+impl EntryKey {
     /// Creates an entry key. `part` is the encoded element for a set, the writer ID for a counter, and empty
     /// for registers and multi-value registers.
     pub(super) fn new(key: &Key, kind: Kind, part: &str) -> Self {
@@ -123,25 +122,25 @@ impl Place {
     }
 }
 
-impl Borrow<str> for Place {
+impl Borrow<str> for EntryKey {
     fn borrow(&self) -> &str {
         self.as_str()
     }
 }
 
-impl fmt::Debug for Place {
+impl fmt::Debug for EntryKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.as_str())
     }
 }
 
-impl Serialize for Place {
+impl Serialize for EntryKey {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         s.serialize_str(self.as_str())
     }
 }
 
-impl<'de> Deserialize<'de> for Place {
+impl<'de> Deserialize<'de> for EntryKey {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
         Self::parse(&deserialize_cow_str(d)?).map_err(de::Error::custom)
     }

@@ -12,7 +12,7 @@
 //! Estimates never affect the causal context or the hash.
 
 use super::Store;
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::write::{Confidence, Content, Dot, NEVER, WireWrite, Write};
 use crate::state::Change;
 use crate::state::hlc::AHEAD_MAX;
@@ -25,7 +25,7 @@ use core::ops::Bound;
 const TOMBSTONES_MAX: usize = 1 << 20;
 
 /// Identifies a stored write, and sorts in key order.
-pub(super) type Position = (Place, Dot);
+pub(super) type Position = (EntryKey, Dot);
 
 /// The stored writes whose expiry is an estimate.
 #[derive(Debug, Clone, Default)]
@@ -48,23 +48,23 @@ impl Estimates {
         self.writes.is_empty()
     }
 
-    pub(super) fn confidence(&self, place: &Place, dot: Dot) -> Confidence {
+    pub(super) fn confidence(&self, entry_key: &EntryKey, dot: Dot) -> Confidence {
         if self.is_empty() {
             return Confidence::Measured;
         }
-        self.writes.get(&(place.clone(), dot)).copied().unwrap_or_default()
+        self.writes.get(&(entry_key.clone(), dot)).copied().unwrap_or_default()
     }
 
-    pub(super) fn contains(&self, place: &Place, dot: Dot) -> bool {
-        !self.confidence(place, dot).is_measured()
+    pub(super) fn contains(&self, entry_key: &EntryKey, dot: Dot) -> bool {
+        !self.confidence(entry_key, dot).is_measured()
     }
 
     /// Sets the confidence of a write. For a tombstone, call it before the write is stored.
-    pub(super) fn set(&mut self, place: &Place, dot: Dot, confidence: Confidence) {
+    pub(super) fn set(&mut self, entry_key: &EntryKey, dot: Dot, confidence: Confidence) {
         if !confidence.is_measured() {
-            self.writes.insert((place.clone(), dot), confidence);
+            self.writes.insert((entry_key.clone(), dot), confidence);
         } else if !self.is_empty() {
-            self.writes.remove(&(place.clone(), dot));
+            self.writes.remove(&(entry_key.clone(), dot));
         }
     }
 
@@ -80,13 +80,13 @@ impl Estimates {
         (self.tombstones.len() > TOMBSTONES_MAX).then_some(*oldest)
     }
 
-    /// Returns `true` if the value at `place` must not expire early.
-    pub(super) fn is_protected(&self, place: &Place) -> bool {
-        self.protected.is_some_and(|protected| place.key().starts_with(protected.prefix))
+    /// Returns `true` if the value at `entry_key` must not expire early.
+    pub(super) fn is_protected(&self, entry_key: &EntryKey) -> bool {
+        self.protected.is_some_and(|protected| entry_key.key().starts_with(protected.prefix))
     }
 
     fn protected_writes(&self) -> Vec<Position> {
-        self.writes.keys().filter(|(place, _)| self.is_protected(place)).cloned().collect()
+        self.writes.keys().filter(|(entry_key, _)| self.is_protected(entry_key)).cloned().collect()
     }
 }
 
@@ -100,7 +100,7 @@ impl Store {
         self.advance_time(now);
         self.estimates.protected = Some(ProtectedKeys { prefix, ttl });
         let wall_clock = self.unix(self.now);
-        for (place, dot) in self.estimates.protected_writes() {
+        for (entry_key, dot) in self.estimates.protected_writes() {
             let Some(saved_expiry) = self.unconfirmed.wall_clock_expiry(dot) else { continue };
             let Some((_, write)) = self.find_write(dot) else { continue };
             let is_shortened = saved_expiry + AHEAD_MAX < Instant::from_micros(write.stamp.0) + ttl;
@@ -108,9 +108,9 @@ impl Store {
             // Either call keeps the write in the causal context. If it became unconfirmed, a node that is missing
             // only this write would have the same hash, and would finish its first sync without it.
             if is_shortened || remaining.is_zero() || remaining > ttl {
-                self.correct_expiry(&place, dot, ttl, Confidence::Measured);
+                self.correct_expiry(&entry_key, dot, ttl, Confidence::Measured);
             } else {
-                self.correct_expiry(&place, dot, remaining, Confidence::Estimated);
+                self.correct_expiry(&entry_key, dot, remaining, Confidence::Estimated);
             }
         }
         self.recompute_expiries();
@@ -119,21 +119,21 @@ impl Store {
     /// Gives their full TTL to the protected values whose expiry was estimated with a clock that has proved wrong.
     pub(super) fn renew_protected_estimates(&mut self) {
         let Some(ProtectedKeys { ttl, .. }) = self.estimates.protected else { return };
-        for (place, dot) in self.estimates.protected_writes() {
+        for (entry_key, dot) in self.estimates.protected_writes() {
             if self.find_write(dot).is_some_and(|(_, write)| !write.content.is_delete()) {
-                self.correct_expiry(&place, dot, ttl, Confidence::Measured);
+                self.correct_expiry(&entry_key, dot, ttl, Confidence::Measured);
             }
         }
     }
 
     /// Rates the saved expiry time of a value, by comparing it and the wall clock with the value's timestamp.
     pub(super) fn assess_saved_expiry(&mut self, dot: Dot, saved_expiry: Instant) {
-        let Some((place, write)) = self.find_write(dot) else { return };
+        let Some((entry_key, write)) = self.find_write(dot) else { return };
         let written_at = Instant::from_micros(write.stamp.0);
         let wall_clock = self.unix(self.now);
         let precedes_write = saved_expiry.min(wall_clock) + AHEAD_MAX < written_at;
         let confidence = if precedes_write { Confidence::Implausible } else { Confidence::Estimated };
-        self.estimates.set(&place, dot, confidence);
+        self.estimates.set(&entry_key, dot, confidence);
     }
 
     /// Restarts the retention of estimated tombstones that are overdue, because their saved purge times also depend
@@ -148,7 +148,12 @@ impl Store {
 
     /// Records the confidence of a write that is about to be stored, and extends the retention of an estimated
     /// tombstone.
-    pub(super) fn apply_confidence(&mut self, place: &Place, write: &mut Write, confidence: Confidence) {
+    pub(super) fn apply_confidence(
+        &mut self,
+        entry_key: &EntryKey,
+        write: &mut Write,
+        confidence: Confidence,
+    ) {
         if confidence.is_measured() || write.expires_at == NEVER || matches!(write.content, Content::Taken(_))
         {
             return;
@@ -156,26 +161,35 @@ impl Store {
         if write.content == Content::Deleted {
             write.expires_at = self.now + self.limits.counters_us;
         }
-        self.estimates.set(place, write.dot, confidence);
+        self.estimates.set(entry_key, write.dot, confidence);
     }
 
     /// Replaces an estimated tombstone with a peer's copy of the value.
-    pub(super) fn restore_value(&mut self, place: &Place, copy: &WireWrite, ttl: Duration) -> Option<Change> {
-        self.change_entry(place, &[copy.dot], Vec::new());
+    pub(super) fn restore_value(
+        &mut self,
+        entry_key: &EntryKey,
+        copy: &WireWrite,
+        ttl: Duration,
+    ) -> Option<Change> {
+        self.change_entry(entry_key, &[copy.dot], Vec::new());
         let mut write = Write {
             dot: copy.dot,
             stamp: copy.stamp,
             expires_at: self.now + ttl,
             content: copy.content.clone(),
         };
-        self.apply_confidence(place, &mut write, copy.confidence);
-        self.change_entry(place, &[], Vec::from([write]))
+        self.apply_confidence(entry_key, &mut write, copy.confidence);
+        self.change_entry(entry_key, &[], Vec::from([write]))
     }
 
     /// Returns the estimated tombstones of an entry, each with its confidence.
-    pub(super) fn estimated_tombstones(&self, place: &Place, entry: &[Write]) -> Vec<(Dot, Confidence)> {
+    pub(super) fn estimated_tombstones(
+        &self,
+        entry_key: &EntryKey,
+        entry: &[Write],
+    ) -> Vec<(Dot, Confidence)> {
         let tombstones = entry.iter().filter(|write| write.content == Content::Deleted);
-        let rated = tombstones.map(|write| (write.dot, self.estimates.confidence(place, write.dot)));
+        let rated = tombstones.map(|write| (write.dot, self.estimates.confidence(entry_key, write.dot)));
         rated.filter(|(_, confidence)| !confidence.is_measured()).collect()
     }
 }

@@ -13,7 +13,7 @@
 //! Nodes therefore need no acknowledgements to purge a tombstone, and a member can be offline for any length
 //! of time.
 
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::write::{Confidence, Content, Dot, Write};
 use super::{ChangeCause, Store, counter};
 use crate::state::Change;
@@ -37,7 +37,7 @@ impl Store {
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn tombstone_over_count_limit(&self) -> Option<Dot> {
-        let values = self.entries.write_count() - self.deletes();
+        let values = self.entries.write_count() - self.tombstone_count();
         if self.tombstones.len() <= values + self.limits.deletes as usize {
             return self.estimates.excess_tombstone();
         }
@@ -78,24 +78,25 @@ impl Store {
     /// Unlike a deleted counter, an expired counter needs no record of the removed amount. A delayed
     /// increment has the same expiry time as the total that it continues, so it expires too.
     pub(super) fn expire_write(&mut self, dot: Dot) -> Option<Change> {
-        let (place, write) = self.find_write(dot)?;
-        let confidence = self.estimates.confidence(&place, dot);
-        self.replace_with_tombstone(&place, write, confidence)
+        let (entry_key, write) = self.find_write(dot)?;
+        let confidence = self.estimates.confidence(&entry_key, dot);
+        self.replace_with_tombstone(&entry_key, write, confidence)
     }
 
     /// Like `expire_write`, but gives the tombstone the specified confidence.
     pub(super) fn replace_with_tombstone(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         write: Write,
         confidence: Confidence,
     ) -> Option<Change> {
         let content = Content::Deleted;
         let ends = self.tombstone_purge_time(&content);
-        let change = self.change_entry_with_cause(place, &[write.dot], Vec::new(), ChangeCause::Expiry, None);
+        let change =
+            self.change_entry_with_cause(entry_key, &[write.dot], Vec::new(), ChangeCause::Expiry, None);
         let mut tombstone = Write { expires_at: ends, content, ..write };
-        self.apply_confidence(place, &mut tombstone, confidence);
-        self.change_entry(place, &[], Vec::from([tombstone]));
+        self.apply_confidence(entry_key, &mut tombstone, confidence);
+        self.change_entry(entry_key, &[], Vec::from([tombstone]));
         self.mark_removed_unconfirmed_as_seen();
         change
     }
@@ -106,22 +107,22 @@ impl Store {
     /// A replica that has missed the tombstone still learns of the delete: repair sends it a list of all
     /// stored writes, from which the deleted write is absent.
     pub(super) fn purge_tombstone(&mut self, dot: Dot) {
-        let Some((place, write)) = self.find_write(dot) else { return };
-        self.change_entry(&place, &[dot], Vec::new());
+        let Some((entry_key, write)) = self.find_write(dot) else { return };
+        self.change_entry(&entry_key, &[dot], Vec::new());
         if let Content::Taken(taken) = &write.content
-            && counter::is_removed_amount_needed(taken, self.entry(&place))
+            && counter::is_removed_amount_needed(taken, self.entry(&entry_key))
         {
             let ends = self.tombstone_purge_time(&write.content);
-            self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, ..write }]));
+            self.change_entry(&entry_key, &[], Vec::from([Write { expires_at: ends, ..write }]));
             return;
         }
         self.unsaved.note_writer_changed(dot.writer);
         self.context.note_tombstone_purged(dot);
     }
 
-    pub(super) fn find_write(&self, dot: Dot) -> Option<(Place, Write)> {
-        let place = self.entries.entry_key_of(dot)?;
-        let write = self.entry(place).iter().find(|write| write.dot == dot)?;
-        Some((place.clone(), write.clone()))
+    pub(super) fn find_write(&self, dot: Dot) -> Option<(EntryKey, Write)> {
+        let entry_key = self.entries.entry_key_of(dot)?;
+        let write = self.entry(entry_key).iter().find(|write| write.dot == dot)?;
+        Some((entry_key.clone(), write.clone()))
     }
 }

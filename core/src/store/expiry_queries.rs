@@ -8,8 +8,8 @@
 //! Each new peer is queried immediately, and again with a growing pause, because it may learn more later.
 
 use super::context::SeenSequences;
-use super::delta::{Delta, Question, RepairBatch};
-use super::entry_key::Place;
+use super::delta::{Delta, RepairBatch, SyncRequest};
+use super::entry_key::EntryKey;
 use super::estimates::Position;
 use super::repair::group_by_writer;
 use super::repair_items::SeenFromWriter;
@@ -75,7 +75,12 @@ impl Store {
     }
 
     /// Creates the next query for `peer`, if one is due.
-    pub(super) fn create_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<Question> {
+    pub(super) fn create_query(
+        &mut self,
+        peer: &NodeId,
+        is_brief: bool,
+        now: Instant,
+    ) -> Option<SyncRequest> {
         if !self.is_query_due(peer, now) {
             return None;
         }
@@ -95,7 +100,7 @@ impl Store {
         Some(request)
     }
 
-    fn encode_query(&self, query: &Query, is_brief: bool) -> Question {
+    fn encode_query(&self, query: &Query, is_brief: bool) -> SyncRequest {
         let start = query.writes[0].0.as_str();
         let dots = query.writes.iter().map(|(_, dot)| *dot).collect();
         let queried: Map<u32, SequenceSet> = group_by_writer(dots).into_iter().collect();
@@ -113,7 +118,7 @@ impl Store {
             }
             listed.push(SeenFromWriter { writer: known.writer.clone(), seen });
         }
-        Question {
+        SyncRequest {
             requester: self.writer().clone(),
             request_number: query.number,
             start_key: start.into(),
@@ -144,12 +149,12 @@ impl Store {
         };
         let first = query.writes[0].clone();
         if let Some(end) = &batch.end_key {
-            query.writes.retain(|(place, _)| place.as_str() < &**end);
+            query.writes.retain(|(entry_key, _)| entry_key.as_str() < &**end);
         }
         let mut changes = Vec::new();
         let mut is_progress = false;
-        for (place, copy) in self.copies_in_response(&query.writes, delta, batch) {
-            is_progress |= self.adopt_copy(place, copy, source, &mut changes);
+        for (entry_key, copy) in self.copies_in_response(&query.writes, delta, batch) {
+            is_progress |= self.adopt_copy(entry_key, copy, source, &mut changes);
         }
         let queries = self.expiry_queries.get_mut(peer).expect("the peer had an outstanding query");
         // The batch covers no write if the first entry is too large for it.
@@ -178,7 +183,7 @@ impl Store {
         writes: &'a [Position],
         delta: &Delta,
         batch: &RepairBatch,
-    ) -> Vec<(&'a Place, WireWrite)> {
+    ) -> Vec<(&'a EntryKey, WireWrite)> {
         let local_index = |index: u32| self.context.index_of(delta.writers.get(index as usize)?);
         let mut seen_by_peer: Map<u32, &SeenSequences> = Map::new();
         for context in &batch.sender_context {
@@ -187,9 +192,9 @@ impl Store {
             }
         }
         let mut sent_copies = BTreeMap::new();
-        for (place, sent) in batch.entries.iter().flat_map(|entry| entry.missed_writes()) {
+        for (entry_key, sent) in batch.entries.iter().flat_map(|entry| entry.missed_writes()) {
             if let Some(writer) = local_index(sent.dot.writer) {
-                sent_copies.insert((place, Dot { writer, ..sent.dot }), sent);
+                sent_copies.insert((entry_key, Dot { writer, ..sent.dot }), sent);
             }
         }
         // A write can also be absent because a write that this store is missing has superseded it. Repair handles that.
@@ -198,14 +203,15 @@ impl Store {
             seen.map_or(0, SeenSequences::contiguous_up_to) < context.tombstones_purged_up_to
         });
         let mut copies = Vec::new();
-        for (place, dot) in writes {
-            if let Some(&sent) = sent_copies.get(&(place, *dot)) {
-                copies.push((place, WireWrite { dot: *dot, ..sent.clone() }));
+        for (entry_key, dot) in writes {
+            if let Some(&sent) = sent_copies.get(&(entry_key, *dot)) {
+                copies.push((entry_key, WireWrite { dot: *dot, ..sent.clone() }));
                 continue;
             }
             let Some(seen) = seen_by_peer.get(&dot.writer) else { continue };
-            let has_other_writes = batch.entries.binary_search_by(|entry| entry.entry_key.cmp(place)).is_ok();
-            if seen.at_entry_key(place.as_str()).contains(dot.sequence)
+            let has_other_writes =
+                batch.entries.binary_search_by(|entry| entry.entry_key.cmp(entry_key)).is_ok();
+            if seen.at_entry_key(entry_key.as_str()).contains(dot.sequence)
                 && !has_other_writes
                 && !may_miss_delete
             {
@@ -216,7 +222,7 @@ impl Store {
                     remaining_ttl: None,
                     confidence: Confidence::Measured,
                 };
-                copies.push((place, tombstone));
+                copies.push((entry_key, tombstone));
             }
         }
         copies
@@ -225,12 +231,12 @@ impl Store {
     /// Replaces an estimate with the peer's copy if that is more reliable. Returns `true` if it did.
     fn adopt_copy(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         copy: WireWrite,
         source: Source,
         changes: &mut Vec<Change>,
     ) -> bool {
-        let confidence = self.estimates.confidence(place, copy.dot);
+        let confidence = self.estimates.confidence(entry_key, copy.dot);
         let Some((_, ours)) = self.find_write(copy.dot) else { return false };
         let wins_tie = !confidence.is_measured()
             && copy.confidence == confidence
@@ -243,10 +249,10 @@ impl Store {
             return false;
         }
         if copy.content.is_delete() {
-            if self.estimates.is_protected(place) && !ours.content.is_delete() {
+            if self.estimates.is_protected(entry_key) && !ours.content.is_delete() {
                 return false;
             }
-            changes.extend(self.replace_with_tombstone(place, ours, copy.confidence));
+            changes.extend(self.replace_with_tombstone(entry_key, ours, copy.confidence));
             return true;
         }
         let Some(ttl) = copy.remaining_ttl else { return false };
@@ -255,9 +261,9 @@ impl Store {
             return false;
         }
         if ours.content.is_delete() {
-            changes.extend(self.restore_value(place, &copy, ttl));
+            changes.extend(self.restore_value(entry_key, &copy, ttl));
         } else {
-            self.correct_expiry(place, copy.dot, ttl, copy.confidence);
+            self.correct_expiry(entry_key, copy.dot, ttl, copy.confidence);
         }
         true
     }

@@ -11,7 +11,7 @@
 //! space.
 
 use super::Store;
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::small_str::INLINE_BYTES_MAX;
 use super::value::Value;
 use super::write::{Content, Dot, Write};
@@ -48,12 +48,12 @@ impl MemoryUsage {
         self.bytes_max = other.bytes_max;
     }
 
-    pub(super) fn add(&mut self, place: &Place, write: &Write) {
-        *self.byte_total_for(write) += estimated_write_size(place, write);
+    pub(super) fn add(&mut self, entry_key: &EntryKey, write: &Write) {
+        *self.byte_total_for(write) += estimated_write_size(entry_key, write);
     }
 
-    pub(super) fn remove(&mut self, place: &Place, write: &Write) {
-        *self.byte_total_for(write) -= estimated_write_size(place, write);
+    pub(super) fn remove(&mut self, entry_key: &EntryKey, write: &Write) {
+        *self.byte_total_for(write) -= estimated_write_size(entry_key, write);
     }
 
     pub(super) fn add_set_or_counter(&mut self, name: &str) {
@@ -75,13 +75,13 @@ impl MemoryUsage {
     }
 }
 
-fn estimated_write_size(place: &Place, write: &Write) -> usize {
+fn estimated_write_size(entry_key: &EntryKey, write: &Write) -> usize {
     let content = match &write.content {
         Content::Value(value) => arc_bytes(value.len()),
         Content::Taken(taken) => arc_bytes(size_of_val(&**taken)),
         Content::Deleted | Content::Element | Content::Total { .. } => 0,
     };
-    let key = place.as_bytes().len();
+    let key = entry_key.as_bytes().len();
     WRITE_BYTES + if key > INLINE_BYTES_MAX { arc_bytes(key) } else { 0 } + content
 }
 
@@ -118,14 +118,14 @@ impl Store {
 
     /// Returns `true` if the set under `key` contains `element`.
     pub fn contains(&self, key: &Key, element: &Value) -> bool {
-        self.is_live_set_element(&Place::of_element(key, element))
+        self.is_live_set_element(&EntryKey::of_element(key, element))
     }
 
     /// Returns `true` if the counter under `key` already has a subtotal for this store's writer ID. An
     /// increment then overwrites that subtotal and needs no additional memory.
     pub fn has_counter_share(&self, key: &Key) -> bool {
-        let place = Place::new(key, Kind::Counter, &self.writer().to_string());
-        self.entry(&place).iter().any(|write| matches!(write.content, Content::Total { .. }))
+        let entry_key = EntryKey::new(key, Kind::Counter, &self.writer().to_string());
+        self.entry(&entry_key).iter().any(|write| matches!(write.content, Content::Total { .. }))
     }
 
     /// Returns the oldest tombstone if the tombstones use more memory than the limit leaves for them.
@@ -184,7 +184,7 @@ mod tests {
         let writes: [fn(&mut Store); 6] = [
             |store| drop(store.set(&key(0), value(), None, NOW)),
             |store| drop(store.set(&key(1), value(), Some(Duration::from_secs(1)), NOW)),
-            |store| drop(store.put_all(&key(2), Vec::from([value(), value()]), NOW)),
+            |store| drop(store.set_concurrent_values(&key(2), Vec::from([value(), value()]), NOW)),
             |store| drop(store.increment(&key(3), 1, None, NOW)),
             |store| drop(store.add(&key(4), &value(), None, NOW)),
             |store| drop(store.add(&key(4), &Value::text("other").expect("a valid value"), None, NOW)),
@@ -217,8 +217,8 @@ mod tests {
     fn tombstones_give_way_to_values_and_deletes_still_replicate() {
         fn repair(to: &mut Store, from: &mut Store) {
             loop {
-                let question = to.digest(Some(&from.digest(None)));
-                let batch = from.delta(&question, NOW).expect("a response").delta;
+                let request = to.digest(Some(&from.digest(None)));
+                let batch = from.delta(&request, NOW).expect("a response").delta;
                 if to.merge(batch, None, NOW).expect("a valid delta").more.is_none() {
                     return;
                 }
@@ -235,7 +235,7 @@ mod tests {
             full.set(&key(1_000 + number), value(), None, NOW).expect("a register");
             expire(&mut full, NOW);
         }
-        assert_eq!((full.memory(), full.deletes()), (max, max / TOMBSTONE_DIVISOR / 144));
+        assert_eq!((full.memory(), full.tombstone_count()), (max, max / TOMBSTONE_DIVISOR / 144));
         repair(&mut peer, &mut full);
         assert_eq!((peer.len(), peer.register(&key(0)), peer.version()), (1_000, None, full.version()));
     }

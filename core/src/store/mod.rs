@@ -65,10 +65,10 @@ mod tests;
 pub use crate::state::key::{InvalidKey, KEY_BYTES_MAX, Key, Kind};
 #[doc(hidden)]
 pub use delta::RATE_PREFIX;
-pub use delta::{Delta, Question, RESERVED_PREFIX};
+pub use delta::{Delta, RESERVED_PREFIX, SyncRequest};
 pub use edit::{Addition, WriteError};
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use entry_key::Place;
+pub use entry_key::EntryKey;
 pub use facts::{ChangeCause, Fact, FactRecord};
 pub(crate) use json_form::fields_as_written;
 #[doc(hidden)]
@@ -86,6 +86,12 @@ pub use unconfirmed::DOUBTED_MAX;
 pub use value::{InvalidValue, VALUE_BYTES_MAX, VALUE_DEPTH_MAX, Value};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use write::{Content, Taken};
+
+// Names that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use delta::SyncRequest as Question;
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use entry_key::EntryKey as Place;
 
 use crate::base::shared::Shared;
 use crate::hash::{StateHash, chain, part};
@@ -171,7 +177,7 @@ pub struct Store {
     /// Entry keys of this node's counter subtotals that a peer has deleted.
     /// `Store::acknowledge_subtotal_deletes` acknowledges these deletes after the current message has been
     /// merged.
-    own_subtotals_deleted_by_peers: Vec<Place>,
+    own_subtotals_deleted_by_peers: Vec<EntryKey>,
     /// The element count of each set and the sum of each counter, by entry key prefix.
     set_and_counter_totals: Shared<BTreeMap<Arc<str>, SetOrCounterTotals>>,
     unsorted_elements: unsorted_elements::UnsortedElements,
@@ -294,7 +300,7 @@ impl Store {
     }
 
     /// Returns the number of tombstones.
-    pub fn deletes(&self) -> usize {
+    pub fn tombstone_count(&self) -> usize {
         self.tombstones.len() + self.counter_tombstones.len() + self.estimates.tombstones.len()
     }
 
@@ -320,7 +326,7 @@ impl Store {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
             // every value with a TTL to be saved again.
             let ends = self.expiring_values.iter().filter_map(|(_, dot)| self.entries.entry_key_of(*dot));
-            ends.for_each(|place| self.unsaved.note_entry_changed(place));
+            ends.for_each(|entry_key| self.unsaved.note_entry_changed(entry_key));
         }
     }
 
@@ -329,61 +335,61 @@ impl Store {
         self.now = self.now.max(now);
     }
 
-    /// Returns the writes stored under the entry key `place`. Superseded writes are not stored.
-    fn entry(&self, place: &Place) -> &[Write] {
-        self.entries.get(place)
+    /// Returns the writes stored under the entry key `entry_key`. Superseded writes are not stored.
+    fn entry(&self, entry_key: &EntryKey) -> &[Write] {
+        self.entries.get(entry_key)
     }
 
-    /// Updates the entry at `place`: removes the writes whose IDs are in `gone`, and adds the writes in
+    /// Updates the entry at `entry_key`: removes the writes whose IDs are in `gone`, and adds the writes in
     /// `more`. No write may be in both lists. Every addition or removal of a stored write goes through this
     /// function.
-    fn change_entry(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
+    fn change_entry(&mut self, entry_key: &EntryKey, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         let (cause, causing_write) = facts::cause_of(&more);
-        self.change_entry_with_cause(place, gone, more, cause, causing_write)
+        self.change_entry_with_cause(entry_key, gone, more, cause, causing_write)
     }
 
     /// Like `change_entry`, with the cause that the facts report.
     fn change_entry_with_cause(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         gone: &[Dot],
         more: Vec<Write>,
         cause: ChangeCause,
         causing_write: Option<Dot>,
     ) -> Option<Change> {
-        self.unsaved.note_entry_changed(place);
-        self.log_change_if_reserved(place);
-        more.iter().for_each(|write| self.track_added_write(place, write));
-        let kind = place.kind();
-        let recorded = self.recording.capture_change(place, &more);
+        self.unsaved.note_entry_changed(entry_key);
+        self.log_change_if_reserved(entry_key);
+        more.iter().for_each(|write| self.track_added_write(entry_key, write));
+        let kind = entry_key.kind();
+        let recorded = self.recording.capture_change(entry_key, &more);
         let visible = |entry: &[Write]| read::visible_value(kind, entry, &self.context);
-        let (removed, before, after) = self.entries.replace_writes(place, gone, more, visible);
-        removed.iter().for_each(|write| self.track_removed_write(place, write));
+        let (removed, before, after) = self.entries.replace_writes(entry_key, gone, more, visible);
+        removed.iter().for_each(|write| self.track_removed_write(entry_key, write));
         let len = self.visible_value_count;
-        self.update_value_totals(place, before, after);
+        self.update_value_totals(entry_key, before, after);
         if before.has_ttl != after.has_ttl {
-            self.report_unrecorded_create_or_delete(place, after.has_ttl);
+            self.report_unrecorded_create_or_delete(entry_key, after.has_ttl);
         } else if kind != Kind::Register && self.visible_value_count != len {
-            self.report_unrecorded_create_or_delete(place, self.visible_value_count > len);
+            self.report_unrecorded_create_or_delete(entry_key, self.visible_value_count > len);
         }
         if let Some(recorded) = recorded {
-            self.report_change_to_recorder(place, recorded, &removed, before, after);
+            self.report_change_to_recorder(entry_key, recorded, &removed, before, after);
         }
         if before == after {
             return None;
         }
-        let change = Change { key: Key::from_validated(place.key()), kind };
+        let change = Change { key: Key::from_validated(entry_key.key()), kind };
         self.record_change_fact(&change, cause, causing_write);
         Some(change)
     }
 
-    /// Filters the writes in `received`, keeping those that may be stored under the entry key `place`.
+    /// Filters the writes in `received`, keeping those that may be stored under the entry key `entry_key`.
     ///
     /// A write ID (dot) can belong to only one entry. If a faulty peer uses the same dot in two entries, the
     /// entry with the smaller key keeps the write, so that all replicas make the same choice.
     fn resolve_dot_conflicts<W>(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         received: &mut Vec<W>,
         dot: fn(&W) -> Dot,
         changes: &mut Vec<Change>,
@@ -395,12 +401,12 @@ impl Store {
             match self.entries.entry_key_of(dot).cloned() {
                 None => !are_several || met.insert(dot),
                 Some(other) => {
-                    let is_lesser = *place < other;
-                    if other != *place {
+                    let is_lesser = *entry_key < other;
+                    if other != *entry_key {
                         // Two entries use the same write ID, and both may already be on disk. Mark the entry
                         // with the larger key as changed, so that the next save removes its copy of the
                         // write.
-                        self.unsaved.mark_unsaved(if is_lesser { &other } else { place });
+                        self.unsaved.mark_unsaved(if is_lesser { &other } else { entry_key });
                     }
                     if is_lesser {
                         changes.extend(self.change_entry(&other, &[dot], Vec::new()));
@@ -412,32 +418,32 @@ impl Store {
         });
     }
 
-    fn track_added_write(&mut self, place: &Place, write: &Write) {
-        self.key_and_value_bytes += write.key_and_value_bytes(place);
-        self.memory.add(place, write);
-        self.unsorted_elements.on_write_added(place);
+    fn track_added_write(&mut self, entry_key: &EntryKey, write: &Write) {
+        self.key_and_value_bytes += write.key_and_value_bytes(entry_key);
+        self.memory.add(entry_key, write);
+        self.unsorted_elements.on_write_added(entry_key);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.insert((write.expires_at, write.dot));
-        } else if write.content.is_delete() && self.estimates.contains(place, write.dot) {
+        } else if write.content.is_delete() && self.estimates.contains(entry_key, write.dot) {
             self.estimates.tombstones.insert((write.expires_at, write.dot));
         } else if write.content.is_delete() {
             self.tombstones.insert((write.expires_at, write.dot));
         } else if write.expires_at != NEVER {
             self.expiring_values.insert((write.expires_at, write.dot));
         }
-        self.toggle_in_values_hash(place, write);
+        self.toggle_in_values_hash(entry_key, write);
     }
 
-    fn toggle_in_values_hash(&mut self, place: &Place, write: &Write) {
+    fn toggle_in_values_hash(&mut self, entry_key: &EntryKey, write: &Write) {
         if !write.content.is_delete() && write.expires_at == NEVER {
-            self.permanent_values_hash.toggle(part(place.as_str(), &[self.context.hash_dot(write.dot)]));
+            self.permanent_values_hash.toggle(part(entry_key.as_str(), &[self.context.hash_dot(write.dot)]));
         }
     }
 
-    fn track_removed_write(&mut self, place: &Place, write: &Write) {
-        self.key_and_value_bytes -= write.key_and_value_bytes(place);
-        self.memory.remove(place, write);
-        self.unsorted_elements.on_write_removed(place);
+    fn track_removed_write(&mut self, entry_key: &EntryKey, write: &Write) {
+        self.key_and_value_bytes -= write.key_and_value_bytes(entry_key);
+        self.memory.remove(entry_key, write);
+        self.unsorted_elements.on_write_removed(entry_key);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.remove(&(write.expires_at, write.dot));
         } else if write.content.is_delete() {
@@ -447,13 +453,13 @@ impl Store {
             self.expiring_values.remove(&(write.expires_at, write.dot));
             self.unconfirmed.on_write_removed(write.dot);
         }
-        self.estimates.set(place, write.dot, Confidence::Measured);
-        self.toggle_in_values_hash(place, write);
+        self.estimates.set(entry_key, write.dot, Confidence::Measured);
+        self.toggle_in_values_hash(entry_key, write);
     }
 
     /// Updates the number of values and the totals of sets and counters.
-    fn update_value_totals(&mut self, place: &Place, before: VisibleValue, after: VisibleValue) {
-        if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
+    fn update_value_totals(&mut self, entry_key: &EntryKey, before: VisibleValue, after: VisibleValue) {
+        if matches!(entry_key.kind(), Kind::Register | Kind::MultiValue) {
             self.visible_value_count =
                 self.visible_value_count + usize::from(after.is_visible) - usize::from(before.is_visible);
             return;
@@ -462,26 +468,26 @@ impl Store {
             return;
         }
         let groups = &mut *self.set_and_counter_totals;
-        if !groups.contains_key(place.key_and_kind_prefix()) {
-            groups.insert(place.key_and_kind_prefix().into(), SetOrCounterTotals::default());
-            self.memory.add_set_or_counter(place.key_and_kind_prefix());
+        if !groups.contains_key(entry_key.key_and_kind_prefix()) {
+            groups.insert(entry_key.key_and_kind_prefix().into(), SetOrCounterTotals::default());
+            self.memory.add_set_or_counter(entry_key.key_and_kind_prefix());
             self.visible_value_count += 1;
         }
-        let group = groups.get_mut(place.key_and_kind_prefix()).expect("the group was just inserted");
+        let group = groups.get_mut(entry_key.key_and_kind_prefix()).expect("the group was just inserted");
         group.visible_entry_count =
             group.visible_entry_count + u32::from(after.is_visible) - u32::from(before.is_visible);
         group.counter_value +=
             i128::from(after.counter_contribution) - i128::from(before.counter_contribution);
         if group.visible_entry_count == 0 {
-            groups.remove(place.key_and_kind_prefix());
-            self.memory.remove_set_or_counter(place.key_and_kind_prefix());
+            groups.remove(entry_key.key_and_kind_prefix());
+            self.memory.remove_set_or_counter(entry_key.key_and_kind_prefix());
             self.visible_value_count -= 1;
         }
     }
 }
 
 impl State for Store {
-    type Digest = Question;
+    type Digest = SyncRequest;
     type Delta = Delta;
 
     fn version(&self) -> Version {
@@ -493,34 +499,34 @@ impl State for Store {
         if self.is_empty() { Vec::new() } else { self.seen_writers().collect() }
     }
 
-    fn digest(&mut self, theirs: Option<&Question>) -> Question {
+    fn digest(&mut self, theirs: Option<&SyncRequest>) -> SyncRequest {
         self.create_sync_request(theirs)
     }
 
-    fn brief_digest(&mut self, theirs: Option<&Question>) -> Question {
+    fn brief_digest(&mut self, theirs: Option<&SyncRequest>) -> SyncRequest {
         self.create_sync_request_with(theirs, true)
     }
 
-    fn compare(&self, theirs: &Question) -> Comparison {
+    fn compare(&self, theirs: &SyncRequest) -> Comparison {
         self.compare_with(theirs)
     }
 
-    fn has_same_writes(&self, theirs: &Question) -> bool {
+    fn has_same_writes(&self, theirs: &SyncRequest) -> bool {
         // The causal context omits unconfirmed writes.
         !self.unconfirmed.has_any() && self.compare_contexts(theirs) == Comparison::Equal
     }
 
-    fn delta(&self, theirs: &Question, now: Instant) -> Option<Part<Delta>> {
+    fn delta(&self, theirs: &SyncRequest, now: Instant) -> Option<Part<Delta>> {
         self.delta_within(theirs, usize::MAX, now)
     }
 
-    fn delta_within(&self, theirs: &Question, bytes_max: usize, now: Instant) -> Option<Part<Delta>> {
+    fn delta_within(&self, theirs: &SyncRequest, bytes_max: usize, now: Instant) -> Option<Part<Delta>> {
         self.grown_delta(theirs, 0, bytes_max, now)
     }
 
     fn grown_delta(
         &self,
-        theirs: &Question,
+        theirs: &SyncRequest,
         grown_bytes: usize,
         bytes_max: usize,
         now: Instant,
@@ -529,7 +535,7 @@ impl State for Store {
         self.next_repair_batch(theirs, bytes.min(bytes_max), now)
     }
 
-    fn lacking(&self, theirs: Option<&Question>, with_deletes: bool) -> u64 {
+    fn lacking(&self, theirs: Option<&SyncRequest>, with_deletes: bool) -> u64 {
         self.count_missing_values(theirs, with_deletes)
     }
 
@@ -550,7 +556,7 @@ impl State for Store {
         self.recording.recorder.is_some()
     }
 
-    fn notes(&self, delta: &Delta, theirs: Option<&Question>) -> Vec<u8> {
+    fn notes(&self, delta: &Delta, theirs: Option<&SyncRequest>) -> Vec<u8> {
         self.recorder_notes_for(delta, theirs)
     }
 
@@ -591,7 +597,7 @@ impl State for Store {
         self.on_peer_contact(anew, now)
     }
 
-    fn on_compared(&mut self, theirs: Option<&Question>) {
+    fn on_compared(&mut self, theirs: Option<&SyncRequest>) {
         self.confirm_own_writes_if_not_reused(theirs);
     }
 
@@ -599,7 +605,7 @@ impl State for Store {
         self.is_query_due(peer, now)
     }
 
-    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<Question> {
+    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<SyncRequest> {
         self.create_query(peer, is_brief, now)
     }
 

@@ -3,8 +3,8 @@
 //! Values are read from the local replica. Deleted and expired values are not visible.
 
 use super::context::CausalContext;
-use super::delta::Question;
-use super::entry_key::Place;
+use super::delta::SyncRequest;
+use super::entry_key::EntryKey;
 use super::runs::SequenceSet;
 use super::sync_request::RequesterContext;
 use super::value::Value;
@@ -125,7 +125,8 @@ impl Store {
 
     /// Returns the value of the register at `key`, if there is one.
     pub fn register(&self, key: &Key) -> Option<&Value> {
-        winning_write(self.entry(&Place::new(key, Kind::Register, "")), &self.context).map(|(_, value)| value)
+        winning_write(self.entry(&EntryKey::new(key, Kind::Register, "")), &self.context)
+            .map(|(_, value)| value)
     }
 
     /// Returns the sum of the counter at `key`, if there is one.
@@ -179,16 +180,16 @@ impl Store {
     #[doc(hidden)]
     pub fn scan_from(&self, text: &str) -> impl Iterator<Item = (Key, Option<Reading<'_>>)> {
         let mut group = "";
-        let places = self.entries.iter_from(text);
-        let firsts = places.filter(move |(place, _)| {
-            core::mem::replace(&mut group, place.key_and_kind_prefix()) != place.key_and_kind_prefix()
+        let entry_keys = self.entries.iter_from(text);
+        let firsts = entry_keys.filter(move |(entry_key, _)| {
+            core::mem::replace(&mut group, entry_key.key_and_kind_prefix()) != entry_key.key_and_kind_prefix()
         });
-        firsts.map(|(place, entry)| {
+        firsts.map(|(entry_key, entry)| {
             // This test is much cheaper than a read.
-            let is_visible = self.is_visible(place, entry);
+            let is_visible = self.is_visible(entry_key, entry);
             (
-                Key::from_validated(place.key()),
-                if is_visible { self.read(place.key(), place.kind()) } else { None },
+                Key::from_validated(entry_key.key()),
+                if is_visible { self.read(entry_key.key(), entry_key.kind()) } else { None },
             )
         })
     }
@@ -202,25 +203,25 @@ impl Store {
 
     /// Returns the entry key of a write, or `None` if the write is not stored.
     #[cfg_attr(not(semver_checks), doc(hidden))]
-    pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&Place> {
+    pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&EntryKey> {
         let writer = self.context.index_of(writer)?;
         self.entries.entry_key_of(Dot { writer, sequence })
     }
 
-    /// Returns `true` if the store has seen the given write to the entry `place`, even if the write is
+    /// Returns `true` if the store has seen the given write to the entry `entry_key`, even if the write is
     /// unconfirmed or superseded.
     #[cfg_attr(not(semver_checks), doc(hidden))]
-    pub fn has_seen(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
+    pub fn has_seen(&self, writer: &Writer, sequence: u32, entry_key: &EntryKey) -> bool {
         self.context.index_of(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
-            self.context.contains(dot, place) || self.unconfirmed.contains(dot)
+            self.context.contains(dot, entry_key) || self.unconfirmed.contains(dot)
         })
     }
 
     /// Like [`has_seen`](Self::has_seen), for a write to the register `key`.
     #[doc(hidden)]
     pub fn has_seen_register_write(&self, writer: &Writer, sequence: u32, key: &Key) -> bool {
-        self.has_seen(writer, sequence, &Place::new(key, Kind::Register, ""))
+        self.has_seen(writer, sequence, &EntryKey::new(key, Kind::Register, ""))
     }
 
     /// Returns the highest sequence number up to which the store has seen every write of `writer`.
@@ -239,8 +240,7 @@ impl Store {
     /// they were never deleted.
     ///
     /// A non-zero result indicates a bug or memory corruption.
-    #[doc(alias = "restored")]
-    pub fn mended(&self) -> u64 {
+    pub fn restored_value_count(&self) -> u64 {
         self.repair.restored_value_count
     }
 
@@ -250,26 +250,28 @@ impl Store {
         self.context.index_of(writer).map_or(0, |id| self.context.get(id).tombstones_purged_up_to)
     }
 
-    /// Counts the values for which the sender of `question` is missing a write, or all values if `question`
+    /// Counts the values for which the sender of `request` is missing a write, or all values if `request`
     /// is `None`. Tombstones count only if `with_deletes` is set.
-    pub(super) fn count_missing_values(&self, question: Option<&Question>, with_deletes: bool) -> u64 {
-        let theirs = question.map(|question| self.requester_context(question));
-        let lacks = |place: &Place, write: &Write| {
+    pub(super) fn count_missing_values(&self, request: Option<&SyncRequest>, with_deletes: bool) -> u64 {
+        let theirs = request.map(|request| self.requester_context(request));
+        let lacks = |entry_key: &EntryKey, write: &Write| {
             let has = |theirs: &RequesterContext<'_>| {
                 let seen = theirs.seen_by_writer.get(&write.dot.writer);
-                seen.is_none_or(|seen| seen.at_entry_key(place.as_str()).contains(write.dot.sequence))
+                seen.is_none_or(|seen| seen.at_entry_key(entry_key.as_str()).contains(write.dot.sequence))
             };
             (with_deletes || !write.content.is_delete()) && !theirs.as_ref().is_some_and(has)
         };
-        let start = question.map_or("", |question| &question.start_key);
-        let places = self.entries.iter_from(start);
-        let lacking = places.filter(|(place, entry)| entry.iter().any(|write| lacks(place, write)));
+        let start = request.map_or("", |request| &request.start_key);
+        let entry_keys = self.entries.iter_from(start);
+        let lacking =
+            entry_keys.filter(|(entry_key, entry)| entry.iter().any(|write| lacks(entry_key, write)));
         // A set or counter consists of several adjacent entries. Count only the first, so that each value
         // counts once.
         let mut group = "";
         lacking
-            .filter(|(place, _)| {
-                core::mem::replace(&mut group, place.key_and_kind_prefix()) != place.key_and_kind_prefix()
+            .filter(|(entry_key, _)| {
+                core::mem::replace(&mut group, entry_key.key_and_kind_prefix())
+                    != entry_key.key_and_kind_prefix()
             })
             .count() as u64
     }
@@ -289,12 +291,12 @@ impl Store {
         let mut kinds = Vec::new();
         let mut next = Kind::ALL.first();
         while let Some(kind) = next {
-            let group = Place::format_key_and_kind_prefix(key.as_str(), *kind);
+            let group = EntryKey::format_key_and_kind_prefix(key.as_str(), *kind);
             let rest = self.entries.iter_from(&group);
             next = None;
-            for (place, entry) in rest.take_while(|(place, _)| place.key() == key.as_str()) {
-                let kind = place.kind();
-                kinds.extend(self.is_visible(place, entry).then_some(kind));
+            for (entry_key, entry) in rest.take_while(|(entry_key, _)| entry_key.key() == key.as_str()) {
+                let kind = entry_key.kind();
+                kinds.extend(self.is_visible(entry_key, entry).then_some(kind));
                 if matches!(kind, Kind::Counter | Kind::Set) {
                     // Skip the remaining entries of this counter or set.
                     next = Kind::ALL.get(kind as usize + 1);
@@ -306,42 +308,43 @@ impl Store {
     }
 
     /// Returns `true` if the value to which this entry belongs is visible.
-    fn is_visible(&self, place: &Place, entry: &[Write]) -> bool {
-        match place.kind() {
+    fn is_visible(&self, entry_key: &EntryKey, entry: &[Write]) -> bool {
+        match entry_key.kind() {
             Kind::Register | Kind::MultiValue => register_values(entry).next().is_some(),
             Kind::Counter | Kind::Set => {
-                self.set_and_counter_totals.contains_key(place.key_and_kind_prefix())
+                self.set_and_counter_totals.contains_key(entry_key.key_and_kind_prefix())
             }
         }
     }
 
     /// Returns the entry keys that contribute to the visible values of `key`.
-    pub(super) fn visible_entry_keys(&self, key: &Key) -> Vec<Place> {
-        let places =
+    pub(super) fn visible_entry_keys(&self, key: &Key) -> Vec<EntryKey> {
+        let entry_keys =
             self.visible_kinds(key).into_iter().flat_map(|kind| self.entries_of_value(key.as_str(), kind));
-        let visible =
-            places.filter(|(place, entry)| visible_value(place.kind(), entry, &self.context).is_visible);
-        visible.map(|(place, _)| place.clone()).collect()
+        let visible = entry_keys
+            .filter(|(entry_key, entry)| visible_value(entry_key.kind(), entry, &self.context).is_visible);
+        visible.map(|(entry_key, _)| entry_key.clone()).collect()
     }
 
-    /// Returns `true` if the entry `place` contains a live set element.
-    pub(super) fn is_live_set_element(&self, place: &Place) -> bool {
-        self.entry(place).iter().any(|write| write.content == Content::Element)
+    /// Returns `true` if the entry `entry_key` contains a live set element.
+    pub(super) fn is_live_set_element(&self, entry_key: &EntryKey) -> bool {
+        self.entry(entry_key).iter().any(|write| write.content == Content::Element)
     }
 
-    /// Returns the sequence numbers seen from the writer whose counter subtotal is stored at `place`.
-    pub(super) fn seen_from_subtotal_writer(&self, place: &Place) -> SequenceSet {
-        let total = self.entry(place).iter().find(|write| matches!(write.content, Content::Total { .. }));
-        let seen = total.map(|write| self.context.get(write.dot.writer).seen.at_entry_key(place.as_str()));
+    /// Returns the sequence numbers seen from the writer whose counter subtotal is stored at `entry_key`.
+    pub(super) fn seen_from_subtotal_writer(&self, entry_key: &EntryKey) -> SequenceSet {
+        let total = self.entry(entry_key).iter().find(|write| matches!(write.content, Content::Total { .. }));
+        let seen =
+            total.map(|write| self.context.get(write.dot.writer).seen.at_entry_key(entry_key.as_str()));
         seen.cloned().unwrap_or_default()
     }
 
     /// Returns the entries that make up the value of kind `kind` under `key`. A set or counter can have
     /// several.
-    fn entries_of_value(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
-        let group = Place::format_key_and_kind_prefix(key, kind);
-        let places = self.entries.iter_from(&group);
-        places.take_while(move |(place, _)| place.as_bytes().starts_with(group.as_bytes()))
+    fn entries_of_value(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&EntryKey, &[Write])> {
+        let group = EntryKey::format_key_and_kind_prefix(key, kind);
+        let entry_keys = self.entries.iter_from(&group);
+        entry_keys.take_while(move |(entry_key, _)| entry_key.as_bytes().starts_with(group.as_bytes()))
     }
 
     fn read(&self, key: &str, kind: Kind) -> Option<Reading<'_>> {
@@ -355,8 +358,9 @@ impl Store {
                 Some(Reading::Register { value, stamp: write.stamp, author: author(write), expires })
             }
             Kind::Counter => {
-                let group =
-                    self.set_and_counter_totals.get(Place::format_key_and_kind_prefix(key, kind).as_str())?;
+                let group = self
+                    .set_and_counter_totals
+                    .get(EntryKey::format_key_and_kind_prefix(key, kind).as_str())?;
                 Some(Reading::Counter {
                     sum: group.counter_value.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
                 })
@@ -370,9 +374,11 @@ impl Store {
                 (!values.is_empty()).then_some(Reading::MultiValue { values })
             }
             Kind::Set => {
-                let elements =
-                    self.entries_of_value(key, kind).filter(|(place, _)| self.is_live_set_element(place));
-                let elements: Vec<Value> = elements.filter_map(|(place, _)| place.element()).collect();
+                let elements = self
+                    .entries_of_value(key, kind)
+                    .filter(|(entry_key, _)| self.is_live_set_element(entry_key));
+                let elements: Vec<Value> =
+                    elements.filter_map(|(entry_key, _)| entry_key.element()).collect();
                 (!elements.is_empty()).then_some(Reading::Set { elements })
             }
         }

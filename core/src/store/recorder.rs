@@ -5,8 +5,8 @@
 //! without a recorder behaves as if this module did not exist.
 
 use super::context::{CausalContext, SeenSequences};
-use super::delta::{Delta, Question, Rumor};
-use super::entry_key::Place;
+use super::delta::{Delta, Rumor, SyncRequest};
+use super::entry_key::EntryKey;
 use super::read;
 use super::runs::SequenceSet;
 use super::sync_request::FIRST;
@@ -169,7 +169,7 @@ impl KeyRange<'_> {
 
     /// Returns `true` if the register `key` follows the range.
     pub fn ends_before(&self, key: &str) -> bool {
-        self.end.is_some_and(|end| *end <= *Place::format_key_and_kind_prefix(key, Kind::Register))
+        self.end.is_some_and(|end| *end <= *EntryKey::format_key_and_kind_prefix(key, Kind::Register))
     }
 }
 
@@ -194,13 +194,13 @@ impl SentDelta<'_> {
 
     /// Returns the key and the ID of each write to a register, and whether the write is a tombstone.
     pub fn writes(&self) -> impl Iterator<Item = (&str, u64, bool)> {
-        let writes = self.delta.writes().filter(|(_, _, place, _)| place.kind() == Kind::Register);
+        let writes = self.delta.writes().filter(|(_, _, entry_key, _)| entry_key.kind() == Kind::Register);
         let mut last: Option<(&Writer, u64)> = None;
-        writes.map(move |(writer, sequence, place, content)| {
+        writes.map(move |(writer, sequence, entry_key, content)| {
             let known = last.filter(|(last, _)| core::ptr::eq(*last, writer));
             let (_, identity) =
                 *last.insert(known.unwrap_or_else(|| (writer, CausalContext::writer_id_hash(writer))));
-            (place.key(), chain(identity, sequence.into()), content.is_delete())
+            (entry_key.key(), chain(identity, sequence.into()), content.is_delete())
         })
     }
 
@@ -228,19 +228,19 @@ impl Clone for Recording {
 }
 
 impl Recording {
-    /// Returns `true` if changes of the entry `place` are recorded.
-    pub(super) fn records_entry(&self, place: &Place) -> bool {
-        self.recorder.is_some() && place.kind() == Kind::Register
+    /// Returns `true` if changes of the entry `entry_key` are recorded.
+    pub(super) fn records_entry(&self, entry_key: &EntryKey) -> bool {
+        self.recorder.is_some() && entry_key.kind() == Kind::Register
     }
 
     /// Returns the origin of the current change and a copy of its new writes, if it is recorded.
     pub(super) fn capture_change(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         added: &[Write],
     ) -> Option<(ChangeSource, Siblings)> {
         let source = core::mem::take(&mut self.next_change_source);
-        if !self.records_entry(place) {
+        if !self.records_entry(entry_key) {
             return None;
         }
         let siblings = match added {
@@ -261,7 +261,7 @@ impl Store {
     /// Returns the live writes of the register `key`, and the ID of the one that reads return.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn register_writes(&self, key: &Key) -> (Vec<RegisterWrite<'_>>, Option<u64>) {
-        let entry = self.entry(&Place::new(key, Kind::Register, ""));
+        let entry = self.entry(&EntryKey::new(key, Kind::Register, ""));
         let visible = read::visible_value(Kind::Register, entry, &self.context);
         let writes = entry.iter().map(|write| RegisterWrite::new(write, &self.context));
         (writes.collect(), visible.winning_write_id())
@@ -270,15 +270,16 @@ impl Store {
     /// Returns the live writes of all registers, each with its key, in key order from `start`.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn register_writes_from(&self, start: &str) -> impl Iterator<Item = (&str, RegisterWrite<'_>)> {
-        let registers = self.entries.iter_from(start).filter(|(place, _)| place.kind() == Kind::Register);
-        registers.flat_map(|(place, entry)| {
-            entry.iter().map(|write| (place.key(), RegisterWrite::new(write, &self.context)))
+        let registers =
+            self.entries.iter_from(start).filter(|(entry_key, _)| entry_key.kind() == Kind::Register);
+        registers.flat_map(|(entry_key, entry)| {
+            entry.iter().map(|write| (entry_key.key(), RegisterWrite::new(write, &self.context)))
         })
     }
 
     pub(super) fn report_change_to_recorder(
         &self,
-        place: &Place,
+        entry_key: &EntryKey,
         (source, added): (ChangeSource, Siblings),
         removed: &[Write],
         before: VisibleValue,
@@ -286,7 +287,7 @@ impl Store {
     ) {
         let Some(recorder) = &self.recording.recorder else { return };
         recorder.on_change(&RegisterChange {
-            key: place.key(),
+            key: entry_key.key(),
             source,
             before: before.winning_write_id(),
             after: after.winning_write_id(),
@@ -300,13 +301,13 @@ impl Store {
     }
 
     /// Reports that reads have started or stopped returning a value that has no history.
-    pub(super) fn report_unrecorded_create_or_delete(&self, place: &Place, is_present: bool) {
+    pub(super) fn report_unrecorded_create_or_delete(&self, entry_key: &EntryKey, is_present: bool) {
         let Some(recorder) = &self.recording.recorder else { return };
         let now_us = self.unix(self.now).as_micros();
         if is_present {
-            recorder.on_unrecorded_create(place.key(), place.kind(), now_us);
+            recorder.on_unrecorded_create(entry_key.key(), entry_key.kind(), now_us);
         } else {
-            recorder.on_unrecorded_delete(place.key(), place.kind(), now_us);
+            recorder.on_unrecorded_delete(entry_key.key(), entry_key.kind(), now_us);
         }
     }
 
@@ -314,12 +315,12 @@ impl Store {
     pub(super) fn report_write_receipt(
         &self,
         dot: Dot,
-        place: Option<&Place>,
+        entry_key: Option<&EntryKey>,
         stamp: Hlc,
         source: ChangeSource,
     ) {
         let Some(recorder) = &self.recording.recorder else { return };
-        if source != ChangeSource::Local && self.is_confirmation(dot, place) {
+        if source != ChangeSource::Local && self.is_confirmation(dot, entry_key) {
             return;
         }
         let known = self.context.get(dot.writer);
@@ -327,7 +328,7 @@ impl Store {
             writer: &known.writer,
             writer_hash: known.writer_id_hash,
             sequence: dot.sequence,
-            key: place.map(Place::key),
+            key: entry_key.map(EntryKey::key),
             stamp_us: stamp.0,
             source,
             now_us: self.unix(self.now).as_micros(),
@@ -335,9 +336,9 @@ impl Store {
     }
 
     /// Returns `true` if a peer's copy only confirms or ends a write that the store had.
-    fn is_confirmation(&self, dot: Dot, place: Option<&Place>) -> bool {
+    fn is_confirmation(&self, dot: Dot, entry_key: Option<&EntryKey>) -> bool {
         // A receipt without a place also represents the later writes that a batch has skipped.
-        let is_stored = place.is_some() && self.entries.entry_key_of(dot) == place;
+        let is_stored = entry_key.is_some() && self.entries.entry_key_of(dot) == entry_key;
         is_stored || self.unconfirmed.contains(dot) || self.unconfirmed.was_just_removed(dot)
     }
 
@@ -346,16 +347,21 @@ impl Store {
         if self.recording.recorder.is_none() {
             return;
         }
-        let place = &rumor.entry_key;
+        let entry_key = &rumor.entry_key;
         self.recording.next_change_source = ChangeSource::Rumor;
         for dot in &rumor.superseded_skippable {
-            if !self.context.contains(*dot, place) {
+            if !self.context.contains(*dot, entry_key) {
                 self.recording.next_change_source = ChangeSource::CoalescedRumor;
-                self.report_write_receipt(*dot, Some(place), Hlc::default(), ChangeSource::CoalescedRumor);
+                self.report_write_receipt(
+                    *dot,
+                    Some(entry_key),
+                    Hlc::default(),
+                    ChangeSource::CoalescedRumor,
+                );
             }
         }
-        for write in rumor.writes.iter().filter(|write| !self.context.contains(write.dot, place)) {
-            self.report_write_receipt(write.dot, Some(place), write.stamp, ChangeSource::Rumor);
+        for write in rumor.writes.iter().filter(|write| !self.context.contains(write.dot, entry_key)) {
+            self.report_write_receipt(write.dot, Some(entry_key), write.stamp, ChangeSource::Rumor);
         }
     }
 
@@ -393,12 +399,11 @@ impl Store {
         }
     }
 
-    /// Returns the recorder's notes for `delta`, which responds to `question` if it is a repair batch.
-    pub(super) fn recorder_notes_for(&self, delta: &Delta, question: Option<&Question>) -> Vec<u8> {
+    /// Returns the recorder's notes for `delta`, which responds to `request` if it is a repair batch.
+    pub(super) fn recorder_notes_for(&self, delta: &Delta, request: Option<&SyncRequest>) -> Vec<u8> {
         let Some(recorder) = &self.recording.recorder else { return Vec::new() };
-        let listed =
-            delta.repair_batch.as_ref().filter(|page| page.other_stored_dots.is_some()).zip(question);
-        let theirs = question.map(|question| self.requester_context(question));
+        let listed = delta.repair_batch.as_ref().filter(|page| page.other_stored_dots.is_some()).zip(request);
+        let theirs = request.map(|request| self.requester_context(request));
         let is_missing = |key: &Key, writer: &Writer, sequence| {
             let seen = self
                 .context
@@ -407,23 +412,23 @@ impl Store {
                 .and_then(|(id, theirs)| theirs.seen_by_writer.get(&id));
             seen.is_some_and(|seen| {
                 !seen
-                    .at_entry_key(&Place::format_key_and_kind_prefix(key.as_str(), Kind::Register))
+                    .at_entry_key(&EntryKey::format_key_and_kind_prefix(key.as_str(), Kind::Register))
                     .contains(sequence)
             })
         };
         let listing = listed
-            .map(|(page, question)| KeyRange { start: &question.start_key, end: page.end_key.as_deref() });
+            .map(|(page, request)| KeyRange { start: &request.start_key, end: page.end_key.as_deref() });
         let mut first_missing = Vec::new();
-        if let Some((question, theirs)) = question.zip(theirs.as_ref()) {
+        if let Some((request, theirs)) = request.zip(theirs.as_ref()) {
             for (id, seen) in &theirs.seen_by_writer {
                 if let Some(sequence) =
-                    self.seen_including_unconfirmed(*id).without(seen, &question.start_key).first()
+                    self.seen_including_unconfirmed(*id).without(seen, &request.start_key).first()
                 {
                     first_missing.push((self.context.get(*id).writer_id_hash, sequence));
                 }
             }
         }
-        let starts_repair = question.is_some_and(|question| *question.start_key <= *FIRST);
+        let starts_repair = request.is_some_and(|request| *request.start_key <= *FIRST);
         recorder.notes(&SentDelta { delta, listing, is_missing: &is_missing, first_missing, starts_repair })
     }
 }

@@ -1,6 +1,6 @@
 //! Anti-entropy repair, which transfers the writes that rumors did not deliver.
 //!
-//! The requester sends a sync request (`Question`) with its causal context and a cursor. The responder walks
+//! The requester sends a `SyncRequest` with its causal context and a cursor. The responder walks
 //! its entries in key order from that cursor, and returns a `RepairBatch` of limited size. The batch
 //! contains the entries in which the requester is missing a write, and the responder's causal context
 //! wherever it differs from the requester's. The requester then:
@@ -41,8 +41,8 @@
 //! the responder's context but not in that list, and removes it.
 
 use super::context::{NOTHING, SeenSequences};
-use super::delta::{Delta, ENTRIES_MAX, Question, RepairBatch, Rumor, WriterTable};
-use super::entry_key::Place;
+use super::delta::{Delta, ENTRIES_MAX, RepairBatch, Rumor, SyncRequest, WriterTable};
+use super::entry_key::EntryKey;
 use super::recorder::{ChangeSource, KeyRange};
 use super::repair_items::{BatchEntry, BatchWrite, SeenFromWriter, StoredDots, WriterContext};
 use super::runs::SequenceSet;
@@ -100,18 +100,18 @@ pub(super) fn group_by_writer(mut dots: Vec<Dot>) -> Vec<(u32, SequenceSet)> {
 }
 
 impl Store {
-    /// Returns the next batch of writes that the sender of `question` is missing.
+    /// Returns the next batch of writes that the sender of `request` is missing.
     ///
     /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
     /// caller then responds with this store's own sync request, which lists the writers in question.
     pub(super) fn next_repair_batch(
         &self,
-        question: &Question,
+        request: &SyncRequest,
         bytes_max: usize,
         now: Instant,
     ) -> Option<Part<Delta>> {
-        let start = &*question.start_key;
-        let theirs = self.requester_context(question);
+        let start = &*request.start_key;
+        let theirs = self.requester_context(request);
         if theirs.has_unexplained_difference {
             return None;
         }
@@ -132,10 +132,10 @@ impl Store {
             differing.push(id);
         }
         let restores_lost_values =
-            self.indicates_corruption(question, differing.is_empty() && !theirs.has_writes_of_unknown_writer);
+            self.indicates_corruption(request, differing.is_empty() && !theirs.has_writes_of_unknown_writer);
         let mut page = RepairBatch {
-            requester: question.requester.clone(),
-            request_number: question.request_number,
+            requester: request.requester.clone(),
+            request_number: request.request_number,
             end_key: None,
             skips_oversized_entry: false,
             sender_value_count: self.visible_value_count as u64,
@@ -163,7 +163,7 @@ impl Store {
         page.sender_context = differing.into_iter().map(context).collect();
         let item = page.entries.iter().flat_map(|entry| &entry.writes).map(BatchWrite::dot);
         let writes = item.filter(|dot| contains_dot(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
-        Some(Part { delta: self.wrap_batch_in_delta(page, question), writes })
+        Some(Part { delta: self.wrap_batch_in_delta(page, request), writes })
     }
 
     /// Adds the entries that contain a write in `lacking` to `page`, in key order from `start`. If a size or
@@ -181,18 +181,21 @@ impl Store {
         } else {
             None
         };
-        let places: Box<dyn Iterator<Item = (&Place, &[Write])>> = match &few {
-            Some(places) => Box::new(places.iter().map(|place| (*place, self.entry(place)))),
+        let entry_keys: Box<dyn Iterator<Item = (&EntryKey, &[Write])>> = match &few {
+            Some(entry_keys) => {
+                Box::new(entry_keys.iter().map(|entry_key| (*entry_key, self.entry(entry_key))))
+            }
             None => Box::new(self.entries.iter_from(start)),
         };
         let mut bytes = 0;
         let mut writes = 0;
         let mut others = Vec::<Dot>::new();
-        for (looked_at, (place, entry)) in places.enumerate() {
+        for (looked_at, (entry_key, entry)) in entry_keys.enumerate() {
             let is_missed = entry.iter().any(|write| contains_dot(lacking, write.dot));
             let (size, more) = if is_missed {
                 (
-                    place.as_bytes().len() + entry.iter().map(|w| w.encoded_size_estimate()).sum::<usize>(),
+                    entry_key.as_bytes().len()
+                        + entry.iter().map(|w| w.encoded_size_estimate()).sum::<usize>(),
                     entry.len(),
                 )
             } else {
@@ -205,11 +208,11 @@ impl Store {
                     || writes + more > ENTRIES_MAX
                     || is_too_large)
             {
-                page.end_key = Some(place.as_str().into());
+                page.end_key = Some(entry_key.as_str().into());
                 break;
             }
             if is_too_large {
-                page.end_key = Some(place.as_str().into());
+                page.end_key = Some(entry_key.as_str().into());
                 page.skips_oversized_entry = true;
                 break;
             }
@@ -218,12 +221,12 @@ impl Store {
             if is_missed {
                 let item = entry.iter().map(|write| match contains_dot(lacking, write.dot) {
                     true => {
-                        let confidence = self.estimates.confidence(place, write.dot);
+                        let confidence = self.estimates.confidence(entry_key, write.dot);
                         BatchWrite::Missed(WireWrite { confidence, ..write.to_wire(now) })
                     }
                     false => BatchWrite::Known(write.dot),
                 });
-                page.entries.push(BatchEntry { entry_key: place.clone(), writes: item.collect() });
+                page.entries.push(BatchEntry { entry_key: entry_key.clone(), writes: item.collect() });
             } else if page.other_stored_dots.is_some() {
                 others.extend(entry.iter().map(|write| write.dot));
                 bytes += 3 * entry.len();
@@ -237,33 +240,33 @@ impl Store {
 
     /// Returns the entry keys of the writes in `lacking`, from `start` onwards, by looking up each write ID.
     /// Returns `None` if there are so many writes that scanning all entries is as fast.
-    fn look_up_missing_entry_keys(&self, lacking: &SequencesByWriter, start: &str) -> Option<Set<&Place>> {
+    fn look_up_missing_entry_keys(&self, lacking: &SequencesByWriter, start: &str) -> Option<Set<&EntryKey>> {
         let most = self.limits.looked_at as usize / 10;
-        let mut places = Vec::new();
+        let mut entry_keys = Vec::new();
         let mut looked_at = 0;
         for (writer, runs) in lacking {
             for (first, last) in runs.iter() {
                 let dot = |sequence| Dot { writer: *writer, sequence };
-                for (_, place) in self.entries.entry_keys_of(dot(first)..=dot(last)) {
+                for (_, entry_key) in self.entries.entry_keys_of(dot(first)..=dot(last)) {
                     looked_at += 1;
                     if looked_at > most {
                         return None;
                     }
-                    if place.as_str() >= start {
-                        places.push(place);
+                    if entry_key.as_str() >= start {
+                        entry_keys.push(entry_key);
                     }
                 }
             }
         }
-        Some(places.into_iter().collect())
+        Some(entry_keys.into_iter().collect())
     }
 
     /// Wraps `page` in a delta, and converts local writer indexes to indexes into the delta's writer table.
     ///
-    /// Also adds an empty causal context for each writer that `question` lists but this store does not know.
+    /// Also adds an empty causal context for each writer that `request` lists but this store does not know.
     /// If the batch omitted such a writer, the requester would assume that both stores have seen the same
     /// writes from it.
-    fn wrap_batch_in_delta(&self, mut page: RepairBatch, question: &Question) -> Delta {
+    fn wrap_batch_in_delta(&self, mut page: RepairBatch, request: &SyncRequest) -> Delta {
         let mut table = WriterTable::default();
         let mut number = |id: &mut u32| *id = table.intern_writer(*id, self.context.writer(*id));
         page.sender_context.iter_mut().for_each(|context| number(&mut context.writer_index));
@@ -275,7 +278,7 @@ impl Store {
             }
         }
         let mut writers = table.writers;
-        for SeenFromWriter { writer, .. } in &question.seen {
+        for SeenFromWriter { writer, .. } in &request.seen {
             if self.context.index_of(writer).is_some() {
                 continue;
             }
@@ -334,12 +337,12 @@ impl Store {
             self.detect_reused_sequences(missed, &mut merged.changes);
         }
         let known = self.context.clone();
-        let has_sender_seen = |place: &Place, dot: Dot| {
+        let has_sender_seen = |entry_key: &EntryKey, dot: Dot| {
             let seen = match context.get(&dot.writer) {
                 Some((seen, _)) => seen,
                 None => request.seen_at_request_time(dot.writer, known.get(dot.writer)),
             };
-            seen.at_entry_key(place.as_str()).contains(dot.sequence)
+            seen.at_entry_key(entry_key.as_str()).contains(dot.sequence)
         };
 
         // Collects the tombstones and expiring values that are removed here because the sender no longer
@@ -348,10 +351,10 @@ impl Store {
         // of all stored writes, and can infer the deletes.
         let mut forgotten: Vec<Dot> = Vec::new();
         let mut removed_by_sender =
-            |place: &Place, here: &[Write], is_stored_by_sender: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
+            |entry_key: &EntryKey, here: &[Write], is_stored_by_sender: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
                 let mut gone = Vec::new();
                 for write in here {
-                    if has_sender_seen(place, write.dot) && !is_stored_by_sender(write.dot) {
+                    if has_sender_seen(entry_key, write.dot) && !is_stored_by_sender(write.dot) {
                         gone.push(write.dot);
                         if write.expires_at != NEVER {
                             forgotten.push(write.dot);
@@ -362,61 +365,64 @@ impl Store {
             };
 
         let mut end = page.end_key;
-        let listed: Map<Place, Vec<BatchWrite>> =
+        let listed: Map<EntryKey, Vec<BatchWrite>> =
             page.entries.into_iter().map(|entry| (entry.entry_key, entry.writes)).collect();
-        let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
+        let mut deleted: Vec<(EntryKey, Vec<Dot>)> = Vec::new();
         let is_listing = page.other_stored_dots.is_some() && only.is_none();
         if let Some(others) = page.other_stored_dots {
             let others: SequencesByWriter =
                 others.into_iter().map(|dots| (dots.writer_index, dots.sequences)).collect();
             let from = self.entries.iter_from(start);
-            let within = from.take_while(|(place, _)| end.as_deref().is_none_or(|end| place.as_str() < end));
+            let within =
+                from.take_while(|(entry_key, _)| end.as_deref().is_none_or(|end| entry_key.as_str() < end));
             let mut cut = None;
-            for (looked_at, (place, entry)) in within.enumerate() {
+            for (looked_at, (entry_key, entry)) in within.enumerate() {
                 if looked_at >= self.limits.looked_at as usize {
-                    cut = Some(place.as_str().into());
+                    cut = Some(entry_key.as_str().into());
                     break;
                 }
-                if !listed.contains_key(place) {
-                    let gone = removed_by_sender(place, entry, &|dot| contains_dot(&others, dot));
+                if !listed.contains_key(entry_key) {
+                    let gone = removed_by_sender(entry_key, entry, &|dot| contains_dot(&others, dot));
                     if !gone.is_empty() {
-                        deleted.push((place.clone(), gone));
+                        deleted.push((entry_key.clone(), gone));
                     }
                 }
             }
             end = cut.or(end);
         }
-        let is_within =
-            |place: &Place| place.as_str() >= start && end.as_deref().is_none_or(|end| place.as_str() < end);
-        for (place, gone) in deleted {
+        let is_within = |entry_key: &EntryKey| {
+            entry_key.as_str() >= start && end.as_deref().is_none_or(|end| entry_key.as_str() < end)
+        };
+        for (entry_key, gone) in deleted {
             if page.restores_lost_values {
-                news.extend(gone.into_iter().filter_map(|dot| self.rewrite_lost_value(&place, dot)));
+                news.extend(gone.into_iter().filter_map(|dot| self.rewrite_lost_value(&entry_key, dot)));
             } else {
                 self.recording.next_change_source = ChangeSource::Repair;
-                merged.changes.extend(self.change_entry(&place, &gone, Vec::new()));
+                merged.changes.extend(self.change_entry(&entry_key, &gone, Vec::new()));
             }
         }
         let mut delivered = Vec::new();
-        for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
+        for (entry_key, item) in listed.into_iter().filter(|(entry_key, _)| is_within(entry_key)) {
             let standing = sorted_unique(item.iter().map(BatchWrite::dot).collect());
             let received: Vec<WireWrite> = item.into_iter().filter_map(BatchWrite::into_missed).collect();
             if self.unconfirmed.awaits_expiry_confirmation() && !page.has_unconfirmed_expiries {
-                self.confirm_expiries(&place, &received, &mut merged.changes);
+                self.confirm_expiries(&entry_key, &received, &mut merged.changes);
             }
-            let gone =
-                removed_by_sender(&place, self.entry(&place), &|dot| standing.binary_search(&dot).is_ok());
+            let gone = removed_by_sender(&entry_key, self.entry(&entry_key), &|dot| {
+                standing.binary_search(&dot).is_ok()
+            });
             let is_missed = |sent: &WireWrite| {
                 is_taken(sent.dot.writer)
-                    && has_sender_seen(&place, sent.dot)
-                    && (!self.context.contains(sent.dot, &place)
+                    && has_sender_seen(&entry_key, sent.dot)
+                    && (!self.context.contains(sent.dot, &entry_key)
                         || self.entries.entry_key_of(sent.dot).is_some())
             };
             let mut missed: Vec<WireWrite> = received.into_iter().filter(is_missed).collect();
-            self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
+            self.resolve_dot_conflicts(&entry_key, &mut missed, |sent| sent.dot, &mut merged.changes);
             let mut writes = Vec::with_capacity(missed.len());
             for sent in missed {
                 if self.recording.recorder.is_some() {
-                    self.report_write_receipt(sent.dot, Some(&place), sent.stamp, ChangeSource::Repair);
+                    self.report_write_receipt(sent.dot, Some(&entry_key), sent.stamp, ChangeSource::Repair);
                     delivered.push(sent.dot);
                 }
                 self.rumors.record_repaired_write(sent.dot, &self.limits, self.now);
@@ -430,12 +436,12 @@ impl Store {
                     }
                     confidence => confidence,
                 };
-                let mut write = self.receive_write(&place, sent, merged);
-                self.apply_confidence(&place, &mut write, confidence);
+                let mut write = self.receive_write(&entry_key, sent, merged);
+                self.apply_confidence(&entry_key, &mut write, confidence);
                 writes.push(write);
             }
             self.recording.next_change_source = ChangeSource::Repair;
-            merged.changes.extend(self.change_entry(&place, &gone, writes));
+            merged.changes.extend(self.change_entry(&entry_key, &gone, writes));
         }
         let range = KeyRange { start, end: end.as_deref() };
         if is_listing {
@@ -479,9 +485,10 @@ impl Store {
                 page.restores_lost_values && !self.repair.next_start_key.is_empty();
         }
         let waiting = self.rumors.deferred_entry_keys_from(start);
-        for place in waiting.into_iter().filter(|place| end.as_deref().is_none_or(|end| place.as_str() < end))
+        for entry_key in
+            waiting.into_iter().filter(|entry_key| end.as_deref().is_none_or(|end| entry_key.as_str() < end))
         {
-            self.retry_deferred_rumors(&place, merged);
+            self.retry_deferred_rumors(&entry_key, merged);
         }
     }
 }

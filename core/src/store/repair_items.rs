@@ -3,7 +3,7 @@
 //! The wire format requires each struct to be encoded as a tuple, which is an array in JSON.
 
 use super::context::SeenSequences;
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::runs::SequenceSet;
 use super::write::{Dot, WireWrite};
 use crate::base::record;
@@ -55,7 +55,7 @@ impl Serialize for StoredDots {
 /// An entry in a repair batch, with all writes that the sender stores in it.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct BatchEntry {
-    pub(super) entry_key: Place,
+    pub(super) entry_key: EntryKey,
     pub(super) writes: Vec<BatchWrite>,
 }
 
@@ -67,7 +67,7 @@ impl Serialize for BatchEntry {
 
 impl BatchEntry {
     /// Returns the writes that the requester is missing, each with the entry key.
-    pub(super) fn missed_writes(&self) -> impl Iterator<Item = (&Place, &WireWrite)> {
+    pub(super) fn missed_writes(&self) -> impl Iterator<Item = (&EntryKey, &WireWrite)> {
         self.writes.iter().filter_map(|write| write.as_missed(&self.entry_key))
     }
 }
@@ -106,8 +106,8 @@ pub(super) enum BatchWrite {
 }
 
 impl BatchWrite {
-    fn as_missed<'a>(&'a self, place: &'a Place) -> Option<(&'a Place, &'a WireWrite)> {
-        if let Self::Missed(sent) = self { Some((place, sent)) } else { None }
+    fn as_missed<'a>(&'a self, entry_key: &'a EntryKey) -> Option<(&'a EntryKey, &'a WireWrite)> {
+        if let Self::Missed(sent) = self { Some((entry_key, sent)) } else { None }
     }
 
     /// Returns the write if the requester is missing it.

@@ -5,7 +5,7 @@
 
 use super::Store;
 use super::delta::{RATE_PREFIX, RESERVED_PREFIX};
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use alloc::collections::VecDeque;
 
 /// Maximum number of changes in the log.
@@ -13,7 +13,7 @@ const CHANGES_MAX: usize = 256;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReservedChanges {
-    latest: VecDeque<Place>,
+    latest: VecDeque<EntryKey>,
     /// Number of changes that have been dropped from the log.
     dropped: u64,
 }
@@ -40,11 +40,11 @@ impl Store {
         let log = &*self.reserved_changes;
         let position = cursor.0.replace(log.dropped + log.latest.len() as u64)?;
         let already_read = position.checked_sub(log.dropped)?;
-        Some(log.latest.iter().skip(already_read as usize).map(Place::key))
+        Some(log.latest.iter().skip(already_read as usize).map(EntryKey::key))
     }
 
-    pub(super) fn log_change_if_reserved(&mut self, place: &Place) {
-        let key = place.as_bytes();
+    pub(super) fn log_change_if_reserved(&mut self, entry_key: &EntryKey) {
+        let key = entry_key.as_bytes();
         if !key.starts_with(RESERVED_PREFIX.as_bytes()) || key.starts_with(RATE_PREFIX.as_bytes()) {
             return;
         }
@@ -53,6 +53,6 @@ impl Store {
             log.latest.pop_front();
             log.dropped += 1;
         }
-        log.latest.push_back(place.clone());
+        log.latest.push_back(entry_key.clone());
     }
 }

@@ -6,7 +6,7 @@
 
 use super::context::{SEEN_MAX, WRITERS_MAX};
 use super::delta::{Delta, Rumor, WriterTable};
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::limits::Limits;
 use super::write::{Content, Dot, NEVER, WireWrite, Write};
 use super::{Merged, Store};
@@ -42,7 +42,7 @@ pub(super) struct Rumors {
     eviction_order: VecDeque<(Instant, Dot)>,
     /// Rumors that arrived before a write that they supersede, by entry key. Each is stored with the time at
     /// which it was buffered.
-    awaiting_predecessors: Map<Place, Vec<(Instant, Rumor)>>,
+    awaiting_predecessors: Map<EntryKey, Vec<(Instant, Rumor)>>,
     deferred_rumor_count: u32,
     /// The chain of all writes that superseded nothing.
     shared_empty_predecessors: Arc<Predecessors>,
@@ -164,16 +164,16 @@ impl Rumors {
         }
     }
 
-    fn take_deferred(&mut self, place: &Place, now: Instant) -> Vec<Rumor> {
-        let mut waiting = self.awaiting_predecessors.remove(place).unwrap_or_default();
+    fn take_deferred(&mut self, entry_key: &EntryKey, now: Instant) -> Vec<Rumor> {
+        let mut waiting = self.awaiting_predecessors.remove(entry_key).unwrap_or_default();
         self.deferred_rumor_count -= waiting.len() as u32;
         waiting.iter_mut().for_each(|(since, rumor)| rumor.reduce_ttls(now.since(*since)));
         waiting.into_iter().map(|(_, rumor)| rumor).collect()
     }
 
     /// Returns the entry keys from `start` onwards that have buffered rumors.
-    pub(super) fn deferred_entry_keys_from(&self, start: &str) -> Vec<Place> {
-        self.awaiting_predecessors.keys().filter(|place| place.as_str() >= start).cloned().collect()
+    pub(super) fn deferred_entry_keys_from(&self, start: &str) -> Vec<EntryKey> {
+        self.awaiting_predecessors.keys().filter(|entry_key| entry_key.as_str() >= start).cloned().collect()
     }
 }
 
@@ -265,9 +265,14 @@ impl Store {
     }
 
     /// Creates and records the rumor for a local write.
-    pub(super) fn create_local_rumor(&mut self, place: &Place, write: &Write, replaced: &[Dot]) -> Rumor {
+    pub(super) fn create_local_rumor(
+        &mut self,
+        entry_key: &EntryKey,
+        write: &Write,
+        replaced: &[Dot],
+    ) -> Rumor {
         let mut rumor = Rumor {
-            entry_key: place.clone(),
+            entry_key: entry_key.clone(),
             writes: Vec::from([write.to_wire(self.now)]),
             superseded_skippable: Vec::new(),
             superseded_prerequisites: replaced.to_vec(),
@@ -280,16 +285,16 @@ impl Store {
 
     /// Applies a rumor, followed by any buffered rumors that it unblocks.
     fn apply_rumor(&mut self, rumor: Rumor, merged: &mut Merged) {
-        let place = rumor.entry_key.clone();
+        let entry_key = rumor.entry_key.clone();
         if self.apply_or_defer_rumor(rumor, merged) {
-            self.retry_deferred_rumors(&place, merged);
+            self.retry_deferred_rumors(&entry_key, merged);
         }
     }
 
-    /// Applies the buffered rumors for `place` until none of the remaining ones can be applied.
-    pub(super) fn retry_deferred_rumors(&mut self, place: &Place, merged: &mut Merged) {
+    /// Applies the buffered rumors for `entry_key` until none of the remaining ones can be applied.
+    pub(super) fn retry_deferred_rumors(&mut self, entry_key: &EntryKey, merged: &mut Merged) {
         loop {
-            let waiting = self.rumors.take_deferred(place, self.now);
+            let waiting = self.rumors.take_deferred(entry_key, self.now);
             let applied =
                 waiting.into_iter().filter(|rumor| self.apply_or_defer_rumor(rumor.clone(), merged)).count();
             if applied == 0 {
@@ -301,13 +306,16 @@ impl Store {
     /// Applies a rumor and returns `true` on success. If the rumor supersedes a write that has not been seen
     /// yet, buffers the rumor and returns `false`.
     fn apply_or_defer_rumor(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
-        let place = rumor.entry_key.clone();
+        let entry_key = rumor.entry_key.clone();
         if self.unconfirmed.awaits_confirmation() {
-            self.detect_reused_sequences(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
+            self.detect_reused_sequences(
+                rumor.writes.iter().map(|sent| (&entry_key, sent)),
+                &mut merged.changes,
+            );
         }
-        let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &place);
+        let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &entry_key);
         let is_elsewhere =
-            |store: &Self, dot: Dot| store.entries.entry_key_of(dot).is_some_and(|at| place < *at);
+            |store: &Self, dot: Dot| store.entries.entry_key_of(dot).is_some_and(|at| entry_key < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
             // The writes are already known, but a repair batch may have marked them as seen only within its
@@ -322,7 +330,7 @@ impl Store {
         }
         let gaps = rumor.dots().map(|dot| self.context.get(dot.writer).seen.interval_count()).sum::<usize>();
         self.rumors.work_spent_on_message +=
-            gaps + 8 * (self.entry(&place).len() + rumor.superseded_prerequisites.len());
+            gaps + 8 * (self.entry(&entry_key).len() + rumor.superseded_prerequisites.len());
         if self.rumors.work_spent_on_message > WORK_MAX {
             return false;
         }
@@ -335,29 +343,34 @@ impl Store {
             return false;
         }
         if self.unconfirmed.awaits_expiry_confirmation() {
-            self.confirm_expiries(&place, &rumor.writes, &mut merged.changes);
+            self.confirm_expiries(&entry_key, &rumor.writes, &mut merged.changes);
         }
         let is_missed = |write: &&WireWrite| !is_seen(self, write.dot) || is_elsewhere(self, write.dot);
         let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<WireWrite>>();
-        self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
-        let writes = missed.into_iter().map(|sent| self.receive_write(&place, sent, merged)).collect();
+        self.resolve_dot_conflicts(&entry_key, &mut missed, |sent| sent.dot, &mut merged.changes);
+        let writes = missed.into_iter().map(|sent| self.receive_write(&entry_key, sent, merged)).collect();
         self.report_rumor_receipts(&rumor);
-        merged.changes.extend(self.change_entry(&place, &rumor.superseded_dots(), writes));
+        merged.changes.extend(self.change_entry(&entry_key, &rumor.superseded_dots(), writes));
         rumor.dots().for_each(|dot| self.mark_seen(dot));
         self.mark_removed_unconfirmed_as_seen();
         true
     }
 
     /// Converts a received write to its stored form, and advances the hybrid logical clock.
-    pub(super) fn receive_write(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
+    pub(super) fn receive_write(
+        &mut self,
+        entry_key: &EntryKey,
+        sent: WireWrite,
+        merged: &mut Merged,
+    ) -> Write {
         let WireWrite { dot, stamp, remaining_ttl, content, .. } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
             merged.ahead += 1;
         }
         if let Content::Taken(_) = content
-            && place.element_or_writer_suffix() == self.writer().to_string()
+            && entry_key.element_or_writer_suffix() == self.writer().to_string()
         {
-            self.own_subtotals_deleted_by_peers.push(place.clone());
+            self.own_subtotals_deleted_by_peers.push(entry_key.clone());
         }
         let ends = match remaining_ttl {
             _ if content.is_delete() => self.tombstone_purge_time(&content),

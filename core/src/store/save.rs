@@ -6,7 +6,7 @@
 
 use super::Store;
 use super::context::{CausalContext, SeenSequences};
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::limits::Limits;
 use super::write::{Confidence, Content, Dot, NEVER, Write};
 use crate::base::shared::Shared;
@@ -35,7 +35,7 @@ pub(super) struct UnsavedChanges {
     /// Whether the store has been saved or loaded at least once. Until then, changes are not tracked, because
     /// the first save writes everything.
     was_ever_saved_or_loaded: bool,
-    entry_keys: BTreeSet<Place>,
+    entry_keys: BTreeSet<EntryKey>,
     writer_indexes: Set<u32>,
     /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
     /// saved yet.
@@ -44,16 +44,16 @@ pub(super) struct UnsavedChanges {
 }
 
 impl UnsavedChanges {
-    pub(super) fn note_entry_changed(&mut self, place: &Place) {
+    pub(super) fn note_entry_changed(&mut self, entry_key: &EntryKey) {
         if self.was_ever_saved_or_loaded {
-            self.entry_keys.insert(place.clone());
+            self.entry_keys.insert(entry_key.clone());
         }
     }
 
     /// Marks an entry as needing to be saved. Unlike `note_entry_changed`, this also works while the store is
     /// being loaded.
-    pub(super) fn mark_unsaved(&mut self, place: &Place) {
-        self.entry_keys.insert(place.clone());
+    pub(super) fn mark_unsaved(&mut self, entry_key: &EntryKey) {
+        self.entry_keys.insert(entry_key.clone());
     }
 
     pub(super) fn note_writer_changed(&mut self, id: u32) {
@@ -93,20 +93,21 @@ impl Store {
             return self.all_saved_records().collect();
         }
         let mut writers = core::mem::take(&mut self.unsaved.writer_indexes);
-        let places = core::mem::take(&mut self.unsaved.entry_keys);
+        let entry_keys = core::mem::take(&mut self.unsaved.entry_keys);
         for id in self.unsaved.saved_writer_count..self.context.writer_count() {
             writers.insert(id);
         }
         self.unsaved.saved_writer_count = self.context.writer_count();
         let has_annotation_changed = core::mem::take(&mut self.unsaved.has_annotation_changed);
-        if writers.is_empty() && places.is_empty() && !has_annotation_changed {
+        if writers.is_empty() && entry_keys.is_empty() && !has_annotation_changed {
             return Vec::new();
         }
-        let places = places.iter().map(|place| self.entry_record(place, self.entry(place)));
+        let entry_keys =
+            entry_keys.iter().map(|entry_key| self.entry_record(entry_key, self.entry(entry_key)));
         [self.clock_record()]
             .into_iter()
             .chain(writers.into_iter().map(|id| self.writer_record(id)))
-            .chain(places)
+            .chain(entry_keys)
             .collect()
     }
 
@@ -137,8 +138,8 @@ impl Store {
     /// Makes the next save replace the saved records of `previous` with those of this store.
     pub(super) fn inherit_saved_records(&mut self, previous: &mut Self) {
         self.unsaved = core::mem::take(&mut previous.unsaved);
-        for (place, _) in previous.entries.iter().chain(self.entries.iter()) {
-            self.unsaved.note_entry_changed(place);
+        for (entry_key, _) in previous.entries.iter().chain(self.entries.iter()) {
+            self.unsaved.note_entry_changed(entry_key);
         }
         for id in 0..self.unsaved.saved_writer_count {
             self.unsaved.note_writer_changed(id);
@@ -191,8 +192,8 @@ impl Store {
 
     fn all_saved_records(&self) -> impl Iterator<Item = Saved> {
         let writers = (0..self.context.writer_count()).map(|id| self.writer_record(id));
-        let places = self.entries.iter().map(|(place, entry)| self.entry_record(place, entry));
-        [self.clock_record()].into_iter().chain(writers).chain(places)
+        let entry_keys = self.entries.iter().map(|(entry_key, entry)| self.entry_record(entry_key, entry));
+        [self.clock_record()].into_iter().chain(writers).chain(entry_keys)
     }
 
     fn clock_record(&self) -> Saved {
@@ -219,7 +220,7 @@ impl Store {
         }
     }
 
-    fn entry_record(&self, place: &Place, entry: &[Write]) -> Saved {
+    fn entry_record(&self, entry_key: &EntryKey, entry: &[Write]) -> Saved {
         // Convert expiry times to wall-clock time. Monotonic times are meaningless after a restart, when the
         // engine's clock starts again from the wall clock.
         let by_clock = |write: &Write| match self.unconfirmed.wall_clock_expiry(write.dot) {
@@ -233,12 +234,12 @@ impl Store {
         } else {
             entry.iter().map(|write| Write { expires_at: by_clock(write), ..write.clone() }).collect()
         };
-        let estimated = self.estimated_tombstones(place, &entry);
+        let estimated = self.estimated_tombstones(entry_key, &entry);
         if estimated.is_empty() {
-            return encode_record(PLACE, place.as_bytes(), (!entry.is_empty()).then_some(&entry));
+            return encode_record(PLACE, entry_key.as_bytes(), (!entry.is_empty()).then_some(&entry));
         }
         // Releases before 0.4.0 ignore these trailing bytes.
-        encode_record(PLACE, place.as_bytes(), Some(&(entry, estimated)))
+        encode_record(PLACE, entry_key.as_bytes(), Some(&(entry, estimated)))
     }
 
     fn load_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
@@ -264,29 +265,29 @@ impl Store {
                 }
             }
             PLACE => {
-                let place = core::str::from_utf8(key).ok().and_then(|text| Place::parse(text).ok());
-                let place = place.ok_or(DecodeError)?;
+                let entry_key = core::str::from_utf8(key).ok().and_then(|text| EntryKey::parse(text).ok());
+                let entry_key = entry_key.ok_or(DecodeError)?;
                 let (mut writes, rest): (Vec<Write>, _) =
                     postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
                 let estimated: Vec<(Dot, Confidence)> =
                     if rest.is_empty() { Vec::new() } else { decode(rest)? };
                 let is_known = |write: &Write| write.dot.writer < self.context.writer_count();
-                if !self.entry(&place).is_empty() || !writes.iter().all(is_known) {
+                if !self.entry(&entry_key).is_empty() || !writes.iter().all(is_known) {
                     return Err(DecodeError);
                 }
-                self.resolve_dot_conflicts(&place, &mut writes, |write| write.dot, &mut Vec::new());
+                self.resolve_dot_conflicts(&entry_key, &mut writes, |write| write.dot, &mut Vec::new());
                 for write in
                     writes.iter().filter(|write| write.expires_at != NEVER && !write.content.is_delete())
                 {
                     self.unconfirmed.record_wall_clock_expiry(write.dot, write.expires_at);
-                    self.estimates.set(&place, write.dot, Confidence::Estimated);
+                    self.estimates.set(&entry_key, write.dot, Confidence::Estimated);
                 }
                 for (dot, confidence) in estimated {
                     if writes.iter().any(|write| write.dot == dot && write.content == Content::Deleted) {
-                        self.estimates.set(&place, dot, confidence);
+                        self.estimates.set(&entry_key, dot, confidence);
                     }
                 }
-                self.change_entry(&place, &[], writes);
+                self.change_entry(&entry_key, &[], writes);
             }
             _ => return Err(DecodeError),
         }

@@ -11,7 +11,7 @@
 
 use super::Store;
 use super::context::{CausalContext, NOTHING, SEEN_MAX, SeenSequences, WriterState};
-use super::delta::Question;
+use super::delta::SyncRequest;
 use super::limits::Limits;
 use super::repair_items::SeenFromWriter;
 use super::write::Dot;
@@ -24,7 +24,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A value for `Question::start_key` that sorts before every entry key. Like an empty string, it requests all
+/// A value for `SyncRequest::start_key` that sorts before every entry key. Like an empty string, it requests all
 /// keys. Unlike an empty string, it stops the responder from comparing content hashes to detect corruption.
 pub(super) const FIRST: &str = "\u{1}";
 
@@ -161,7 +161,7 @@ impl Store {
     ///
     /// If `peer` is the peer's own request, the result lists every writer for which the two stores may
     /// differ.
-    pub(super) fn create_sync_request(&mut self, peer: Option<&Question>) -> Question {
+    pub(super) fn create_sync_request(&mut self, peer: Option<&SyncRequest>) -> SyncRequest {
         self.create_sync_request_with(peer, false)
     }
 
@@ -169,9 +169,9 @@ impl Store {
     /// covered only by hashes instead of being listed. Set it only if the peer supports such brief requests.
     pub(super) fn create_sync_request_with(
         &mut self,
-        peer: Option<&Question>,
+        peer: Option<&SyncRequest>,
         may_omit_writers: bool,
-    ) -> Question {
+    ) -> SyncRequest {
         let is_first = self.repair.next_start_key.is_empty();
         // Unconfirmed writes are stored but are not in the causal context, so a peer that compared content
         // hashes would suspect corruption. Starting at `FIRST` disables that comparison.
@@ -180,11 +180,11 @@ impl Store {
         } else {
             self.repair.next_start_key.clone()
         };
-        let theirs = peer.map(|question| self.requester_context(question));
+        let theirs = peer.map(|request| self.requester_context(request));
         let old_generations = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
         // If a repair is in progress, this request lists at least the same writers as the previous request.
         let before = if is_first { None } else { self.sent_requests.requests.back().cloned() };
-        let peer_start = peer.map_or("", |question| &question.start_key);
+        let peer_start = peer.map_or("", |request| &request.start_key);
         let was_listed =
             |id: u32| before.as_ref().is_some_and(|before| before.listed_writers.contains_key(&id));
         let is_needed = |id: u32, known: &WriterState| {
@@ -217,7 +217,7 @@ impl Store {
                 left_out.push(id);
             }
         }
-        let groups = match peer.map_or(0, |question| question.unlisted_writer_hashes.len()) {
+        let groups = match peer.map_or(0, |request| request.unlisted_writer_hashes.len()) {
             _ if left_out.is_empty() => 0,
             _ if !may_omit_writers => self.limits.groups as usize,
             // Choose the number of hash buckets. Each bucket adds about 10 bytes to every request. With fewer
@@ -265,7 +265,7 @@ impl Store {
         let number = request.number;
         questions.requests.push_back(request);
         questions.enforce_limits(&self.limits);
-        Question {
+        SyncRequest {
             requester: self.writer().clone(),
             request_number: number,
             start_key: start,
@@ -277,48 +277,48 @@ impl Store {
         }
     }
 
-    /// Returns the causal order of this store relative to the sender of `question`, or a conflict if one is corrupt.
-    pub(super) fn compare_with(&self, question: &Question) -> Comparison {
-        let order = self.compare_contexts(question);
-        if self.indicates_corruption(question, order == Comparison::Equal) {
+    /// Returns the causal order of this store relative to the sender of `request`, or a conflict if one is corrupt.
+    pub(super) fn compare_with(&self, request: &SyncRequest) -> Comparison {
+        let order = self.compare_contexts(request);
+        if self.indicates_corruption(request, order == Comparison::Equal) {
             return Comparison::Conflict;
         }
         order
     }
 
-    /// Returns the order of this store's causal context relative to that in `question`.
-    pub(super) fn compare_contexts(&self, question: &Question) -> Comparison {
-        let theirs = self.requester_context(question);
+    /// Returns the order of this store's causal context relative to that in `request`.
+    pub(super) fn compare_contexts(&self, request: &SyncRequest) -> Comparison {
+        let theirs = self.requester_context(request);
         // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
         // other is missing.
-        let is_part = theirs.has_unexplained_difference || !question.start_key.is_empty();
+        let is_part = theirs.has_unexplained_difference || !request.start_key.is_empty();
         let mut is_older = is_part || theirs.has_writes_of_unknown_writer;
         let mut is_newer = is_part;
         for (id, seen) in &theirs.seen_by_writer {
             let ours = &self.context.get(*id).seen;
-            is_newer |= !ours.without(seen, &question.start_key).is_empty();
-            is_older |= !seen.without(ours, &question.start_key).is_empty();
+            is_newer |= !ours.without(seen, &request.start_key).is_empty();
+            is_older |= !seen.without(ours, &request.start_key).is_empty();
         }
         Comparison::from_inclusion(!is_older, !is_newer)
     }
 
-    /// Returns `true` if this store and the sender of `question` have seen the same writes (`is_same`) but
+    /// Returns `true` if this store and the sender of `request` have seen the same writes (`is_same`) but
     /// store different values, which indicates corruption.
-    pub(super) fn indicates_corruption(&self, question: &Question, is_same: bool) -> bool {
-        let differ = question.start_key.is_empty() && question.values_hash != self.permanent_values_hash.0;
-        is_same && !self.unconfirmed.has_any() && (question.restores_lost_values || differ)
+    pub(super) fn indicates_corruption(&self, request: &SyncRequest, is_same: bool) -> bool {
+        let differ = request.start_key.is_empty() && request.values_hash != self.permanent_values_hash.0;
+        is_same && !self.unconfirmed.has_any() && (request.restores_lost_values || differ)
     }
 
-    /// Reconstructs the causal context of the sender of `question`. The result can be incomplete, because the
+    /// Reconstructs the causal context of the sender of `request`. The result can be incomplete, because the
     /// request covers some writers only by hashes.
-    pub(super) fn requester_context<'a>(&'a self, question: &'a Question) -> RequesterContext<'a> {
+    pub(super) fn requester_context<'a>(&'a self, request: &'a SyncRequest) -> RequesterContext<'a> {
         let mut theirs = RequesterContext::default();
-        let mut others = question.unlisted_writer_hashes.clone();
+        let mut others = request.unlisted_writer_hashes.clone();
         let count = others.len().max(1);
         others.resize(count, 0);
         let is_whole: Vec<bool> = others.iter().map(|hash| *hash == 0).collect();
-        let named = question
+        let named = request
             .seen
             .iter()
             .map(|SeenFromWriter { writer, seen }| (writer, self.context.index_of(writer), seen));
@@ -351,7 +351,7 @@ impl Store {
             let Writer { node, generation } = &known.writer;
             let is_later = lives.range((node, *generation)..=(node, Generation(u64::MAX))).next().is_none();
             let group = writer_hash_bucket(known.writer_id_hash, count);
-            if (is_later && !question.may_omit_writers) || is_whole[group] {
+            if (is_later && !request.may_omit_writers) || is_whole[group] {
                 unseen.push((id, &NOTHING));
             } else {
                 others[group] ^= known.hash();

@@ -32,8 +32,8 @@
 
 use super::Store;
 use super::context::SeenSequences;
-use super::delta::Question;
-use super::entry_key::Place;
+use super::delta::SyncRequest;
+use super::entry_key::EntryKey;
 use super::repair::group_by_writer;
 use super::runs::SequenceSet;
 use super::sync_request::FIRST;
@@ -91,7 +91,7 @@ pub(super) struct UnconfirmedWrites {
 /// Distinguishes a local write from another write with the same sequence number.
 #[derive(Debug, Clone)]
 struct LocalWrite {
-    entry_key: Place,
+    entry_key: EntryKey,
     fingerprint: u64,
 }
 
@@ -197,11 +197,10 @@ impl UnconfirmedWrites {
 
 impl Store {
     /// Defers the expiry of values loaded from disk until a peer reports their remaining TTL, for at most
-    /// [`DOUBTED_MAX`]. This protects them from a wall clock that is wrong at startup.
+    /// ten seconds. This protects them from a wall clock that is wrong at startup.
     ///
     /// Call it after [`load`](Self::load) if the node has peers to contact.
-    #[doc(alias = "defer expiry")]
-    pub fn doubt_ends(&mut self, now: Instant) {
+    pub fn defer_expiry(&mut self, now: Instant) {
         self.advance_time(now);
         if !self.unconfirmed.wall_clock_expiries.is_empty() {
             self.restart_repair_for_confirmation();
@@ -309,7 +308,7 @@ impl Store {
 
     /// Records a local write and adds it to the causal context. If the store is waiting for a peer to confirm
     /// its sequence numbers, the write stays unconfirmed instead.
-    pub(super) fn record_own_write(&mut self, place: &Place, write: &WireWrite) {
+    pub(super) fn record_own_write(&mut self, entry_key: &EntryKey, write: &WireWrite) {
         if self.unconfirmed.own_confirmation_deadline.is_some_and(|until| until <= self.now)
             && !self.unconfirmed.has_own_writes()
         {
@@ -323,7 +322,7 @@ impl Store {
             if unconfirmed.fingerprints.len() < FINGERPRINTS_MAX {
                 unconfirmed
                     .fingerprints
-                    .push(LocalWrite { entry_key: place.clone(), fingerprint: fingerprint(write) });
+                    .push(LocalWrite { entry_key: entry_key.clone(), fingerprint: fingerprint(write) });
             }
             if unconfirmed.own_confirmation_deadline.is_some() {
                 unconfirmed.seen_write_count_floor = had + 1;
@@ -334,16 +333,16 @@ impl Store {
         self.mark_seen(dot);
     }
 
-    /// Replaces unconfirmed expiry times in the entry at `place` with the remaining TTLs that a peer has sent
+    /// Replaces unconfirmed expiry times in the entry at `entry_key` with the remaining TTLs that a peer has sent
     /// for the same writes in `received`.
     pub(super) fn confirm_expiries(
         &mut self,
-        place: &Place,
+        entry_key: &EntryKey,
         received: &[WireWrite],
         changes: &mut Vec<Change>,
     ) {
         for sent in received {
-            let is_here = self.entries.entry_key_of(sent.dot) == Some(place);
+            let is_here = self.entries.entry_key_of(sent.dot) == Some(entry_key);
             if self.unconfirmed.expiry_confirmation_deadline.is_none()
                 || !is_here
                 || !self.unconfirmed.wall_clock_expiries.contains_key(&sent.dot)
@@ -354,24 +353,30 @@ impl Store {
                 _ if sent.content.is_delete() => {
                     // The value has already expired on the peer. Remove the local copy, so that the peer's
                     // tombstone, which has the same write ID, can be stored.
-                    changes.extend(self.change_entry(place, &[sent.dot], Vec::new()));
+                    changes.extend(self.change_entry(entry_key, &[sent.dot], Vec::new()));
                 }
-                Some(left) => self.correct_expiry(place, sent.dot, left, sent.confidence),
+                Some(left) => self.correct_expiry(entry_key, sent.dot, left, sent.confidence),
                 None => {}
             }
         }
     }
 
     /// Makes a value expire after `ttl`, regardless of the local wall clock.
-    pub(super) fn correct_expiry(&mut self, place: &Place, dot: Dot, ttl: Duration, confidence: Confidence) {
+    pub(super) fn correct_expiry(
+        &mut self,
+        entry_key: &EntryKey,
+        dot: Dot,
+        ttl: Duration,
+        confidence: Confidence,
+    ) {
         let was_loaded = self.unconfirmed.wall_clock_expiries.remove(&dot).is_some();
         if was_loaded && self.unconfirmed.awaits_expiry_confirmation() {
             // Add the write back to the causal context now. Do not wait for the other writes of the same writer.
             self.mark_seen(dot);
         }
         self.set_expiry(dot, self.now + ttl);
-        self.estimates.set(place, dot, confidence);
-        self.unsaved.note_entry_changed(place);
+        self.estimates.set(entry_key, dot, confidence);
+        self.unsaved.note_entry_changed(entry_key);
     }
 
     /// Compares received writes with the unconfirmed local writes that have the same write IDs.
@@ -381,7 +386,7 @@ impl Store {
     /// Local writes up to the last match are confirmed, unless a mismatch precedes that match.
     pub(super) fn detect_reused_sequences<'a>(
         &mut self,
-        received: impl Iterator<Item = (&'a Place, &'a WireWrite)>,
+        received: impl Iterator<Item = (&'a EntryKey, &'a WireWrite)>,
         changes: &mut Vec<Change>,
     ) {
         if !self.unconfirmed.has_own_writes() {
@@ -389,14 +394,14 @@ impl Store {
         }
         let mut same = None;
         let mut other = None::<u32>;
-        for (place, sent) in received.filter(|(_, sent)| self.unconfirmed.contains_own_write(sent.dot)) {
+        for (entry_key, sent) in received.filter(|(_, sent)| self.unconfirmed.contains_own_write(sent.dot)) {
             let number = sent.dot.sequence;
             match self
                 .unconfirmed
                 .fingerprints
                 .get((number - self.unconfirmed.first_fingerprint_sequence) as usize)
             {
-                Some(ours) if ours.entry_key == *place && ours.fingerprint == fingerprint(sent) => {
+                Some(ours) if ours.entry_key == *entry_key && ours.fingerprint == fingerprint(sent) => {
                     same = same.max(Some(number))
                 }
                 Some(_) => other = Some(other.map_or(number, |other| other.min(number))),
@@ -435,11 +440,11 @@ impl Store {
         };
         let standing: Vec<Dot> = self.entries.entry_keys_of(dots).map(|(dot, _)| dot).collect();
         for old in standing {
-            let Some((place, write)) = self.find_write(old) else { continue };
+            let Some((entry_key, write)) = self.find_write(old) else { continue };
             self.renew_writer_if_exhausted();
             self.last_own_sequence += 1;
             let dot = Dot { writer: self.own_writer_index, sequence: self.last_own_sequence };
-            changes.extend(self.change_entry(&place, &[old], Vec::from([Write { dot, ..write }])));
+            changes.extend(self.change_entry(&entry_key, &[old], Vec::from([Write { dot, ..write }])));
             self.mark_seen(dot);
         }
         self.unconfirmed.last_own_sequence = from - 1;
@@ -448,7 +453,7 @@ impl Store {
     /// Confirms the local writes if the peer's sync request shows that it has seen none of their sequence
     /// numbers, which means that the numbers were not reused. `theirs` is `None` if the peer reported no
     /// difference.
-    pub(super) fn confirm_own_writes_if_not_reused(&mut self, theirs: Option<&Question>) {
+    pub(super) fn confirm_own_writes_if_not_reused(&mut self, theirs: Option<&SyncRequest>) {
         // While local writes are unconfirmed, `causal_context_hash` differs from every peer's hash. A report
         // of no difference (`None`) then cannot come from a real comparison, and only shows that the peer is
         // alive.
@@ -457,13 +462,13 @@ impl Store {
         {
             return;
         }
-        if let Some(question) = theirs {
-            let theirs = self.requester_context(question);
+        if let Some(request) = theirs {
+            let theirs = self.requester_context(request);
             let has_seen =
                 |seen: &&SeenSequences| seen.highest_sequence() >= self.unconfirmed.first_own_sequence;
             let has_seen =
                 theirs.seen_by_writer.get(&self.unconfirmed.own_writer_index).is_some_and(has_seen);
-            if theirs.has_unexplained_difference || *question.start_key > *FIRST || has_seen {
+            if theirs.has_unexplained_difference || *request.start_key > *FIRST || has_seen {
                 return;
             }
         }
@@ -484,8 +489,10 @@ impl Store {
                     writer: own_writer_index,
                     sequence: last_own_sequence,
                 };
-                let other =
-                    self.entries.entry_keys_of(dots).find(|(dot, place)| self.context.contains(*dot, place));
+                let other = self
+                    .entries
+                    .entry_keys_of(dots)
+                    .find(|(dot, entry_key)| self.context.contains(*dot, entry_key));
                 if let Some(other) = other.map(|(dot, _)| dot.sequence) {
                     self.reissue_writes_under_new_writer(other, changes);
                 }

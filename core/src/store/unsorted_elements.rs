@@ -3,7 +3,7 @@
 //! Before 0.6.0, a program that enabled the feature `preserve_order` of `serde_json` stored objects with unsorted fields. A removal
 //! must find such an element too, and the index saves it from scanning the set.
 
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::{Key, Kind, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -12,41 +12,42 @@ use serde_json::value::RawValue;
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnsortedElements {
     /// The number of stored writes of each such element, including tombstones.
-    write_counts: BTreeMap<Place, u32>,
+    write_counts: BTreeMap<EntryKey, u32>,
 }
 
 impl UnsortedElements {
-    pub(super) fn on_write_added(&mut self, place: &Place) {
-        if place.kind() == Kind::Set && place.element().as_ref().and_then(differing_canonical_form).is_some()
+    pub(super) fn on_write_added(&mut self, entry_key: &EntryKey) {
+        if entry_key.kind() == Kind::Set
+            && entry_key.element().as_ref().and_then(differing_canonical_form).is_some()
         {
-            *self.write_counts.entry(place.clone()).or_default() += 1;
+            *self.write_counts.entry(entry_key.clone()).or_default() += 1;
         }
     }
 
-    pub(super) fn on_write_removed(&mut self, place: &Place) {
-        let Some(count) = self.write_counts.get_mut(place) else { return };
+    pub(super) fn on_write_removed(&mut self, entry_key: &EntryKey) {
+        let Some(count) = self.write_counts.get_mut(entry_key) else { return };
         *count -= 1;
         if *count == 0 {
-            self.write_counts.remove(place);
+            self.write_counts.remove(entry_key);
         }
     }
 
     /// Returns the entry keys of the elements that differ from `element` only in the order of their fields.
-    pub(super) fn reorderings_of(&self, key: &Key, element: &Value) -> Vec<Place> {
-        let own = Place::of_element(key, element);
-        let mut places = Vec::new();
-        for (place, _) in self.write_counts.range(Place::new(key, Kind::Set, "")..) {
-            if place.key_and_kind_prefix() != own.key_and_kind_prefix() {
+    pub(super) fn reorderings_of(&self, key: &Key, element: &Value) -> Vec<EntryKey> {
+        let own = EntryKey::of_element(key, element);
+        let mut entry_keys = Vec::new();
+        for (entry_key, _) in self.write_counts.range(EntryKey::new(key, Kind::Set, "")..) {
+            if entry_key.key_and_kind_prefix() != own.key_and_kind_prefix() {
                 break;
             }
-            if *place != own && place.element().is_some_and(|stored| stored.is_equivalent(element)) {
-                places.push(place.clone());
+            if *entry_key != own && entry_key.element().is_some_and(|stored| stored.is_equivalent(element)) {
+                entry_keys.push(entry_key.clone());
             }
         }
         if let Some(canonical) = differing_canonical_form(element) {
-            places.push(Place::of_element(key, &canonical));
+            entry_keys.push(EntryKey::of_element(key, &canonical));
         }
-        places
+        entry_keys
     }
 }
 
@@ -71,20 +72,20 @@ mod tests {
         let other_key = Key::new("set2").expect("a valid key");
         let sorted = Value::Json(r#"{"a":1,"b":2}"#.into());
         let unsorted = Value::Json(r#"{"b":2,"a":1}"#.into());
-        let sorted_place = Place::of_element(&key, &sorted);
-        let unsorted_place = Place::of_element(&key, &unsorted);
+        let sorted_entry_key = EntryKey::of_element(&key, &sorted);
+        let unsorted_entry_key = EntryKey::of_element(&key, &unsorted);
 
         let mut index = UnsortedElements::default();
-        index.on_write_added(&sorted_place);
+        index.on_write_added(&sorted_entry_key);
         assert!(index.write_counts.is_empty());
-        assert_eq!(index.reorderings_of(&key, &unsorted), [sorted_place]);
+        assert_eq!(index.reorderings_of(&key, &unsorted), [sorted_entry_key]);
 
-        index.on_write_added(&Place::of_element(&other_key, &unsorted));
-        index.on_write_added(&unsorted_place);
-        index.on_write_added(&unsorted_place);
-        index.on_write_removed(&unsorted_place);
-        assert_eq!(index.reorderings_of(&key, &sorted), core::slice::from_ref(&unsorted_place));
-        index.on_write_removed(&unsorted_place);
+        index.on_write_added(&EntryKey::of_element(&other_key, &unsorted));
+        index.on_write_added(&unsorted_entry_key);
+        index.on_write_added(&unsorted_entry_key);
+        index.on_write_removed(&unsorted_entry_key);
+        assert_eq!(index.reorderings_of(&key, &sorted), core::slice::from_ref(&unsorted_entry_key));
+        index.on_write_removed(&unsorted_entry_key);
         assert_eq!(index.reorderings_of(&key, &sorted), []);
     }
 }

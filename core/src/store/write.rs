@@ -3,7 +3,7 @@
 //! An entry usually has one write, and has several only after concurrent writes. A delete is a write whose
 //! content is a tombstone. The `read` module defines how each kind of value interprets the writes.
 
-use super::entry_key::Place;
+use super::entry_key::EntryKey;
 use super::value::Value;
 use crate::base::record;
 use crate::sort::sort;
@@ -167,8 +167,12 @@ impl Write {
     }
 
     /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.
-    pub(super) fn key_and_value_bytes(&self, place: &Place) -> usize {
-        if self.content.is_delete() { 0 } else { place.as_bytes().len() + self.content.value_size_bytes() }
+    pub(super) fn key_and_value_bytes(&self, entry_key: &EntryKey) -> usize {
+        if self.content.is_delete() {
+            0
+        } else {
+            entry_key.as_bytes().len() + self.content.value_size_bytes()
+        }
     }
 
     /// Returns the approximate encoded size in bytes.

@@ -8,7 +8,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// Time for which other peers are deferred while the first batch is awaited: a few round trips.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(250);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Time for which other peers are deferred while a later batch is awaited: two rounds at the default interval.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,7 +60,7 @@ impl Repairs {
             }
             Some(_) => {}
             None => {
-                let until = now + ANSWER_TIMEOUT.max(self.request_retry_delay);
+                let until = now + RESPONSE_TIMEOUT.max(self.request_retry_delay);
                 self.in_progress = Some(Repair {
                     source_peer: peer.clone(),
                     progress: None,

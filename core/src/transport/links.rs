@@ -11,7 +11,7 @@ use crate::id::{Address, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
 use crate::time::{Duration, Instant};
-use crate::wire::{self, CloseCode, Codec, PatchDictionary, Refusal};
+use crate::wire::{self, CloseCode, CloseReason, Codec, PatchDictionary};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -505,21 +505,21 @@ impl Links {
         idle: Duration,
         is_neighbour: impl Fn(&NodeId) -> bool,
         now: Instant,
-    ) -> Vec<(LinkId, Refusal)> {
+    ) -> Vec<(LinkId, CloseReason)> {
         let mut closing = Vec::new();
         let mut spares = Vec::new();
         for (id, link) in &self.table {
             let quiet = now.since(link.last_used_at);
             match &link.state {
                 LinkState::Greeting if quiet >= HELLO_TIMEOUT => {
-                    closing.push((*id, Refusal::new(CloseCode::Timeout, "the handshake timed out")));
+                    closing.push((*id, CloseReason::new(CloseCode::Timeout, "the handshake timed out")));
                 }
                 LinkState::Dialing | LinkState::Greeting => {}
                 LinkState::Established { peer, .. } => {
                     let probe_timeouts = if matches!(id, LinkId::Dialed(_)) { idle } else { idle * 3 };
                     let spare = || self.preferred(peer) != Some(*id) || !is_neighbour(peer);
                     if quiet >= probe_timeouts && spare() {
-                        closing.push((*id, Refusal::new(CloseCode::Idle, "the link is idle")));
+                        closing.push((*id, CloseReason::new(CloseCode::Idle, "the link is idle")));
                     } else if quiet * 3 >= idle * 2 && matches!(id, LinkId::Dialed(_)) && spare() {
                         spares.push((link.last_used_at, *id));
                     }
@@ -528,7 +528,7 @@ impl Links {
         }
         sort(&mut spares);
         for (_, id) in &spares[..spares.len().saturating_sub(SPARE_LINKS_MAX)] {
-            closing.push((*id, Refusal::new(CloseCode::Idle, "too many idle links")));
+            closing.push((*id, CloseReason::new(CloseCode::Idle, "too many idle links")));
         }
         closing
     }
@@ -541,7 +541,7 @@ impl Links {
         &self,
         is_neighbour: impl Fn(&NodeId) -> bool,
         now: Instant,
-    ) -> Option<(LinkId, Refusal)> {
+    ) -> Option<(LinkId, CloseReason)> {
         let quiet = self.table.iter().filter(|(_, link)| now.since(link.last_used_at) >= EVICTABLE_AFTER);
         let candidates = quiet.filter_map(|(id, link)| match &link.state {
             LinkState::Greeting => Some((CloseCode::Busy, link.last_used_at, *id)),
@@ -554,7 +554,7 @@ impl Links {
         });
         let (code, _, id) =
             candidates.min_by_key(|(code, used_at, id)| (*code == CloseCode::Idle, *used_at, *id))?;
-        Some((id, Refusal::new(code, "evicted for a new link")))
+        Some((id, CloseReason::new(code, "evicted for a new link")))
     }
 }
 

@@ -134,17 +134,16 @@ impl fmt::Display for CloseCode {
 }
 
 /// The code and the reason with which a link is closed.
-#[doc(alias = "close reason")]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct Refusal {
+pub struct CloseReason {
     /// The close code.
     pub code: CloseCode,
     /// A human-readable reason of at most 123 bytes (RFC 6455, §5.5).
     pub reason: Cow<'static, str>,
 }
 
-impl Refusal {
+impl CloseReason {
     /// Creates a close reason, truncating `reason` to fit into a close frame.
     pub fn new(code: CloseCode, reason: impl Into<Cow<'static, str>>) -> Self {
         let mut reason = reason.into();

@@ -1,9 +1,9 @@
 //! Encodes and decodes frames, in postcard or in the equivalent JSON.
 //!
-//! Decoding never panics: any input yields a value or a [`Refusal`]. It allocates at most about ten times the
+//! Decoding never panics: any input yields a value or a [`CloseReason`]. It allocates at most about ten times the
 //! frame's size, plus a few megabytes.
 
-use super::close::{CloseCode, Refusal};
+use super::close::{CloseCode, CloseReason};
 #[cfg(feature = "json")]
 use super::message::Message;
 use super::message::{Extensions, FRAME_BYTES_MAX, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
@@ -119,7 +119,7 @@ fn encode_postcard(number: u64, message: &impl Serialize) -> Result<Bytes, Strin
 
 /// Decodes a handshake message, and checks that the sender belongs to `cluster` and supports a compatible
 /// protocol version.
-pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, Refusal> {
+pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, CloseReason> {
     #[cfg(feature = "json")]
     #[derive(Deserialize)]
     struct HelloVersions {
@@ -127,7 +127,7 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
         #[serde(rename = "oldest", default)]
         oldest_supported: u16,
     }
-    let malformed = || Refusal::new(CloseCode::Malformed, "the first frame is not a Rumormill handshake");
+    let malformed = || CloseReason::new(CloseCode::Malformed, "the first frame is not a Rumormill handshake");
     check_frame_size(bytes)?;
     let (version, oldest) = match codec {
         Codec::Postcard => match record::decode::<u16>(bytes) {
@@ -148,11 +148,11 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
     };
     if version < VERSION_OLDEST {
         let reason = alloc::format!("protocol version {version} is too old here; upgrade that node");
-        return Err(Refusal::new(CloseCode::Version, reason));
+        return Err(CloseReason::new(CloseCode::Version, reason));
     }
     if oldest > VERSION {
         let reason = alloc::format!("protocol version {oldest} is not supported yet; upgrade this node");
-        return Err(Refusal::new(CloseCode::Version, reason));
+        return Err(CloseReason::new(CloseCode::Version, reason));
     }
     let hello: Hello = match codec {
         Codec::Postcard => record::decode(bytes).map_err(|_| malformed())?,
@@ -164,13 +164,13 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
             "this is cluster '{cluster}', not '{}'; use the same name to join them",
             hello.cluster
         );
-        return Err(Refusal::new(CloseCode::Cluster, reason));
+        return Err(CloseReason::new(CloseCode::Cluster, reason));
     }
     Ok(hello)
 }
 
 /// Decodes a frame that follows the handshake. Returns `None` if the message type is from a later version.
-pub fn decode_frame<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Frame<D, X>>, Refusal>
+pub fn decode_frame<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Frame<D, X>>, CloseReason>
 where
     D: DeserializeOwned,
     X: DeserializeOwned,
@@ -185,13 +185,13 @@ pub(crate) type Extended<D, X> = (Frame<D, X>, Extensions);
 pub(crate) fn decode_with_extensions<D, X>(
     bytes: &[u8],
     codec: Codec,
-) -> Result<Option<Extended<D, X>>, Refusal>
+) -> Result<Option<Extended<D, X>>, CloseReason>
 where
     D: DeserializeOwned,
     X: DeserializeOwned,
 {
     check_frame_size(bytes)?;
-    let malformed = |reason: String| Refusal::new(CloseCode::Malformed, reason);
+    let malformed = |reason: String| CloseReason::new(CloseCode::Malformed, reason);
     match codec {
         Codec::Postcard => {
             let ((number, kind, length), rest) = postcard::take_from_bytes::<(u64, u8, u32)>(bytes)
@@ -239,11 +239,11 @@ fn has_unknown_message_type(bytes: &[u8]) -> bool {
     kind.is_some_and(|kind| MessageKind::ALL.iter().all(|known| known.as_str() != kind))
 }
 
-fn check_frame_size(bytes: &[u8]) -> Result<(), Refusal> {
+fn check_frame_size(bytes: &[u8]) -> Result<(), CloseReason> {
     if bytes.len() > FRAME_BYTES_MAX {
         let reason =
             alloc::format!("a frame has {} bytes; at most {FRAME_BYTES_MAX} are allowed", bytes.len());
-        return Err(Refusal::new(CloseCode::TooLarge, reason));
+        return Err(CloseReason::new(CloseCode::TooLarge, reason));
     }
     Ok(())
 }

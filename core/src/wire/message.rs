@@ -361,7 +361,7 @@ pub enum Message<D, X> {
     /// A status request, sent for dashboards and by a leaving node that is handing off its writes.
     Survey,
     /// The response to `Survey`.
-    Report(Report),
+    Report(StatusReport),
     /// A request to probe a member that does not respond to the sender.
     ProbeRequest {
         /// The member to probe.
@@ -447,10 +447,9 @@ pub enum Compare {
 }
 
 /// A node's status response, for observers that are connected to another node.
-#[doc(alias = "status response")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Report {
+pub struct StatusReport {
     /// The number of writes that the reporting node has seen.
     pub version: u64,
     /// The hash of the reporting node's replicated state.

@@ -10,7 +10,7 @@ mod instances;
 mod message;
 mod patch;
 
-pub use close::{CloseCode, Refusal};
+pub use close::{CloseCode, CloseReason};
 pub use codec::Codec;
 pub(crate) use codec::{
     Extended, decode_with_extensions, encode_unknown_message, encode_with_extensions,
@@ -24,9 +24,15 @@ pub(crate) use message::{
     DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS,
     OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
 };
-pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
+pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, StatusReport, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use message::{
     Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, RANGES, update_bytes_max,
 };
+
+// Names that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use close::CloseReason as Refusal;
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use message::StatusReport as Report;
 pub(crate) use patch::{PATCHED_BYTES_MAX, PatchDictionary};

@@ -207,7 +207,7 @@ fn acknowledging_peers_never_return_removed_data_under_random_faults() {
 fn write(net: &mut Net, at: &str, kind: Kind, number: u64) {
     let written = net.command(at, |engine, now| match kind {
         Kind::Register => engine.set(&key(), value(number), None, now),
-        Kind::MultiValue => engine.put(&key(), value(number), None, now),
+        Kind::MultiValue => engine.set_multi_value(&key(), value(number), None, now),
         Kind::Set => engine.add(&key(), &value(number), None, now).map(drop),
         Kind::Counter => engine.increment(&key(), 1 << number, None, now).map(drop),
     });

@@ -4,7 +4,7 @@
 use crate::faulty_peer::{FaultyPeer, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
 use crate::net::{Net, address, config, id};
 use rumormill_core::store::SEQUENCE_MAX;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Duration, EngineConfig, Input, Status, Tuning};
 use serde_json::json;
 
@@ -20,7 +20,7 @@ fn browser_client_writes_replicate_and_supersede_values() {
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.command("tab-1", |engine, now| engine.set(&key("r1"), text("by the client"), None, now))
         .expect("a valid write");
-    net.command("tab-1", |engine, now| engine.put(&key("m1"), text("by the client"), None, now))
+    net.command("tab-1", |engine, now| engine.set_multi_value(&key("m1"), text("by the client"), None, now))
         .expect("a valid write");
     net.command("tab-1", |engine, now| engine.increment(&key("count"), 1, None, now)).expect("in range");
     net.command("tab-1", |engine, now| engine.remove(&key("set"), &text("3"), now)).expect("a valid write");
@@ -151,7 +151,7 @@ fn name_conflict_from_browser_client_does_not_stop_node() {
     net.run(Duration::from_secs(30));
     // Node `a` has been isolated for long enough to accept a name conflict reported by a real node.
     let (_, link) = net.browser_socket("a", "tab-1");
-    let refusal = Refusal::new(CloseCode::NameTaken, "a lie");
+    let refusal = CloseReason::new(CloseCode::NameTaken, "a lie");
     net.command("a", |engine, now| engine.handle(Input::LinkClosed { link, refusal }, now));
     assert!(!net.engine("a").is_stopped());
 }

@@ -41,7 +41,7 @@ fn restart(net: &mut Net, node: &str) {
     net.kill(node);
     let writer = Writer { node: id(node), generation };
     let mut store = Store::decode(&saved, writer, Limits::default()).expect("the store decodes");
-    store.doubt_ends(net.now);
+    store.defer_expiry(net.now);
     let mut config = config(node, &[if node == "hub" { "board" } else { "hub" }], Tuning::default());
     config.generation = generation;
     net.add(config, store);

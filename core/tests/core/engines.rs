@@ -350,9 +350,9 @@ fn same_seed_and_inputs_give_same_outputs() {
 fn status_requests_rotate_through_members() {
     let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
     set(&mut net, "d", "k", "v");
-    net.command("a", |engine, now| engine.survey(2, now));
+    net.command("a", |engine, now| engine.request_status(2, now));
     assert_eq!(net.engine("a").reports().len(), 2);
-    net.command("a", |engine, now| engine.survey(2, now));
+    net.command("a", |engine, now| engine.request_status(2, now));
     let reports = net.engine("a").reports();
     assert_eq!(reports.keys().map(|id| id.as_str()).collect::<Vec<_>>(), ["b", "c", "d"]);
     for (_, report) in reports.values() {
@@ -404,7 +404,7 @@ fn partitioned_member_keeps_its_writes_and_resurrects_no_key() {
     set(&mut net, "d", "own", "written while away");
     net.command("d", |engine, now| engine.increment(&key("visits"), 3, None, now)).expect("in range");
     net.run_until("the tombstone is purged", |net| {
-        ["a", "b", "c"].iter().all(|name| net.engine(name).state().deletes() == 0)
+        ["a", "b", "c"].iter().all(|name| net.engine(name).state().tombstone_count() == 0)
     });
     net.cuts.clear();
     net.run_until("all agree", Net::agree);
@@ -438,13 +438,15 @@ fn value_expires_on_every_node_by_local_timer() {
 fn multi_value_register_keeps_concurrent_writes_until_resolved() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.cut(&["c"], &["a", "b"]);
-    net.command("a", |engine, now| engine.put(&key("plan"), text("left"), None, now)).expect("a valid write");
-    net.command("c", |engine, now| engine.put(&key("plan"), text("right"), None, now))
+    net.command("a", |engine, now| engine.set_multi_value(&key("plan"), text("left"), None, now))
+        .expect("a valid write");
+    net.command("c", |engine, now| engine.set_multi_value(&key("plan"), text("right"), None, now))
         .expect("a valid write");
     net.cuts.clear();
     net.run_until("all agree", Net::agree);
     assert_eq!(net.engine("b").state().values(&key("plan")).len(), 2);
-    net.command("b", |engine, now| engine.put(&key("plan"), text("both"), None, now)).expect("the same kind");
+    net.command("b", |engine, now| engine.set_multi_value(&key("plan"), text("both"), None, now))
+        .expect("the same kind");
     net.run_until("all agree again", Net::agree);
     assert!(net.engines.values().all(|engine| engine.state().values(&key("plan")) == [&text("both")]));
 }

@@ -14,14 +14,14 @@ use crate::net::{End, Net, address, config, id};
 use rumormill_core::id::NODE_ID_BYTES_MAX;
 use rumormill_core::membership::member::AHEAD_MAX;
 use rumormill_core::state::State;
-use rumormill_core::store::{Delta, Key, Question, Reading, SEQUENCE_MAX};
+use rumormill_core::store::{Delta, Key, Reading, SEQUENCE_MAX, SyncRequest};
 use rumormill_core::wire::{self, Frame, Hello, Message};
 use rumormill_core::{
     Address, Codec, Duration, Generation, Health, Incarnation, Input, Service, Status, Tuning, Value,
 };
 use serde_json::json;
 
-pub(crate) type StoreMessage = Message<Question, Delta>;
+pub(crate) type StoreMessage = Message<SyncRequest, Delta>;
 
 /// The faulty member's link to one node.
 pub(crate) struct FaultyPeer {
@@ -73,7 +73,7 @@ impl FaultyPeer {
     }
 
     /// Makes the node send a sync request, and returns that request.
-    fn question(&mut self, net: &mut Net) -> Question {
+    fn question(&mut self, net: &mut Net) -> SyncRequest {
         self.send(net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
         let questions = self.heard(net).filter_map(|message| match message {
             Message::Digest { digest, .. } => Some(digest),
@@ -87,7 +87,7 @@ impl FaultyPeer {
         let frames = net.heard[&self.end].iter().skip(1);
         let received =
             frames.filter_map(|frame| wire::decode_frame(frame, Codec::Postcard).expect("a frame"));
-        received.map(|frame: Frame<Question, Delta>| frame.message)
+        received.map(|frame: Frame<SyncRequest, Delta>| frame.message)
     }
 
     /// Responds to a sync request from the node with a repair batch that is empty except for `fields`.
@@ -121,7 +121,7 @@ pub(crate) fn two_nodes() -> Net {
         let node = if n % 2 == 0 { "a" } else { "b" };
         net.command(node, |engine, now| engine.set(&key(&format!("r{n}")), text("v"), None, now))
             .expect("a valid write");
-        net.command(node, |engine, now| engine.put(&key(&format!("m{n}")), text("v"), None, now))
+        net.command(node, |engine, now| engine.set_multi_value(&key(&format!("m{n}")), text("v"), None, now))
             .expect("a valid write");
         net.command(node, |engine, now| engine.add(&key("set"), &text(&format!("{n}")), None, now))
             .expect("a valid write");

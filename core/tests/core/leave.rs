@@ -4,7 +4,7 @@
 use crate::faulty_peer::FaultyPeer;
 use crate::net::{Net, address, config, id};
 use rumormill_core::config::LimiterConfig;
-use rumormill_core::engine::{ALONE_MIN, HANDOVER_MAX, Readiness};
+use rumormill_core::engine::{ALONE_MIN, HANDOFF_TIMEOUT, Readiness};
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::wire::Message;
 use rumormill_core::{Duration, EngineConfig, Generation, NodeId, State, Status, Store, Tuning};
@@ -32,9 +32,9 @@ fn stop(net: &mut Net, name: &str) -> u64 {
 /// Waits until a leaving node has stopped. Returns the number of values that it reports as unreplicated.
 fn stop_after(net: &mut Net, name: &str) -> u64 {
     net.run_until("it has stopped", |net| net.engine(name).is_stopped());
-    let left_behind = net.engine(name).left_behind();
+    let unreplicated_keys = net.engine(name).unreplicated_keys();
     net.kill(name);
-    left_behind
+    unreplicated_keys
 }
 
 /// Starts a node with an empty store and only the seeds in `join`. The first node of a cluster has no seeds.
@@ -147,7 +147,7 @@ fn leaving_node_is_not_a_handoff_target() {
         net.command(name, |engine, now| engine.leave(now)).expect("the node is running");
     }
     net.run_until("all have stopped", |net| net.engines.values().all(|engine| engine.is_stopped()));
-    assert_eq!(net.engines.values().map(|engine| engine.left_behind()).max(), Some(100));
+    assert_eq!(net.engines.values().map(|engine| engine.unreplicated_keys()).max(), Some(100));
 }
 
 /// A status response could overtake the leave message, and another leaving node would then rely on this node
@@ -210,7 +210,7 @@ fn handoff_does_not_wait_for_another_repair() {
 #[test]
 fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
-    let mut left_behind = Vec::new();
+    let mut unreplicated_keys = Vec::new();
     let count = 2_000;
     for limit in [Duration::from_secs(30), Duration::from_millis(1_000)] {
         let mut net = Net::joined_with(&["a", "b"], Tuning::default(), limits);
@@ -222,12 +222,16 @@ fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
         let begun = net.now;
         net.command("b", |engine, now| engine.leave_within(limit, now)).expect("the node is running");
         net.run_until("it has stopped", |net| net.engine("b").is_stopped());
-        assert!(net.now.since(begun) > HANDOVER_MAX || limit < HANDOVER_MAX, "{}", net.now.since(begun));
+        assert!(
+            net.now.since(begun) > HANDOFF_TIMEOUT || limit < HANDOFF_TIMEOUT,
+            "{}",
+            net.now.since(begun)
+        );
         let taken = net.engine("a").state().len() as u64;
-        left_behind.push((net.engine("b").left_behind(), u64::from(count) - taken));
+        unreplicated_keys.push((net.engine("b").unreplicated_keys(), u64::from(count) - taken));
     }
-    assert_eq!(left_behind[0], (0, 0), "the handoff completed");
-    let (reported, missing) = left_behind[1];
+    assert_eq!(unreplicated_keys[0], (0, 0), "the handoff completed");
+    let (reported, missing) = unreplicated_keys[1];
     assert!(reported > 0, "{reported} reported, {missing} missing");
     assert!(reported >= missing, "{reported} reported, {missing} missing");
     assert!(reported < u64::from(count), "{reported} reported, {missing} missing");
@@ -281,7 +285,7 @@ fn writer_that_has_not_met_its_cluster_waits_for_a_seed() {
     fill(&mut net, "job", 1);
     net.command("job", |engine, now| engine.leave_within(Duration::from_secs(5), now))
         .expect("the node is running");
-    net.run(HANDOVER_MAX + Duration::from_secs(1));
+    net.run(HANDOFF_TIMEOUT + Duration::from_secs(1));
     net.refused.clear();
     assert_eq!(stop_after(&mut net, "job"), 0);
     assert!(net.engine("a").state().register(&key(0)).is_some());

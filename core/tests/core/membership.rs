@@ -5,7 +5,7 @@ use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
 use rumormill_core::config::LimiterConfig;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
-use rumormill_core::wire::{Codec, Refusal};
+use rumormill_core::wire::{CloseReason, Codec};
 use rumormill_core::{
     CloseCode, Duration, EngineConfig, Event, Incarnation, Input, Member, MessageKind, Status, Store,
     Strategy, Tuning, Value,
@@ -241,7 +241,7 @@ fn node_that_loses_its_name_does_not_stop_its_peers() {
     net.now = net.now + Duration::from_secs(60);
     let link = LinkId::Accepted(1_000);
     net.hand("b", Input::LinkUp { link, codec: Codec::Postcard });
-    net.hand("b", Input::LinkClosed { link, refusal: Refusal::new(CloseCode::NameTaken, "replaced") });
+    net.hand("b", Input::LinkClosed { link, refusal: CloseReason::new(CloseCode::NameTaken, "replaced") });
     net.run(Duration::from_secs(1));
     assert!(net.engine("b").is_stopped());
     assert!(!net.engine("a").is_stopped());

@@ -99,7 +99,7 @@ fn only_fields_with_data_count_as_unknown() {
         (r#"{"items":[{"id":1},{"id":2,"note":"x"}]}"#, Err(MergeError::UnknownField("/items/note".into()))),
     ] {
         let mut net = Net::joined(&["a"], Tuning::default());
-        net.command("a", |engine, now| engine.put(&key(), Value::Json(stored.into()), None, now))
+        net.command("a", |engine, now| engine.set_multi_value(&key(), Value::Json(stored.into()), None, now))
             .expect("put");
         assert_eq!(update(&mut net, "a", |_: &mut Items| {}), expected, "{stored}");
     }

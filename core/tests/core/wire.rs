@@ -3,7 +3,7 @@
 
 use crate::net::{address, id};
 use proptest::prelude::*;
-use rumormill_core::store::{Delta, Key, Question};
+use rumormill_core::store::{Delta, Key, SyncRequest};
 use rumormill_core::wire::{self, FRAME_BYTES_MAX, Frame, Hello, Message};
 use rumormill_core::{
     CloseCode, Codec, Engine, EngineConfig, Generation, Incarnation, Input, Instant, LimiterConfig, LinkId,
@@ -151,7 +151,7 @@ fn unknown_fields_and_messages_are_skipped() {
     // field.
     hand(&mut engine, b"\x01\x63\x04what".to_vec());
     let survey =
-        wire::encode(&Frame::<Question, Delta> { number: 2, message: Message::Survey }, Codec::Postcard);
+        wire::encode(&Frame::<SyncRequest, Delta> { number: 2, message: Message::Survey }, Codec::Postcard);
     let [number, kind, 0] = survey[..] else { panic!("a message without a body") };
     hand(&mut engine, vec![number, kind, 3, 7, 7, 7]);
     assert_eq!(engine.stats().sent(MessageKind::Report).messages, 1);
@@ -160,7 +160,7 @@ fn unknown_fields_and_messages_are_skipped() {
 
 #[test]
 fn invalid_frame_is_rejected() {
-    type StoreFrame = Frame<Question, Delta>;
+    type StoreFrame = Frame<SyncRequest, Delta>;
     for codec in Codec::ALL {
         let greeting = wire::encode_hello(&hello(), codec).to_vec();
         let frame = |message| wire::encode(&StoreFrame { number: 1, message }, codec).to_vec();
@@ -190,7 +190,7 @@ fn huge_declared_length_is_rejected_without_allocation() {
     // Nine bytes declare a list of 2^40 entries. Decoding fails when the input ends.
     let mut bytes = vec![1, 4];
     bytes.extend([0x80, 0x80, 0x80, 0x80, 0x80, 0x20]);
-    let error = wire::decode_frame::<Question, Delta>(&bytes, Codec::Postcard).expect_err("garbage");
+    let error = wire::decode_frame::<SyncRequest, Delta>(&bytes, Codec::Postcard).expect_err("garbage");
     assert_eq!(error.code, CloseCode::Malformed);
 }
 

@@ -4,7 +4,7 @@
 
 use peak_alloc::PeakAlloc;
 use rumormill_core::Codec;
-use rumormill_core::store::{Delta, Question};
+use rumormill_core::store::{Delta, SyncRequest};
 use rumormill_core::wire::{FRAME_BYTES_MAX, MessageKind, decode_frame};
 
 #[global_allocator]
@@ -81,7 +81,7 @@ fn decoding_memory_is_bounded_by_frame_size() {
         assert!(bytes.len() <= FRAME_BYTES_MAX, "frame with {what} is too long: {}", bytes.len());
         let before = MEMORY.current_usage();
         MEMORY.reset_peak_usage();
-        let _frame = decode_frame::<Question, Delta>(&bytes, codec);
+        let _frame = decode_frame::<SyncRequest, Delta>(&bytes, codec);
         let taken = MEMORY.peak_usage() - before;
         if taken > BYTES_PER_BYTE * bytes.len() + BYTES_PER_FRAME {
             violations.push(format!("{what}: {taken} bytes for {}", bytes.len()));

@@ -84,7 +84,7 @@ fn store_allocates_few_bytes_per_key() {
                 store.expire(NOW);
             }
         }
-        assert_eq!((store.len(), store.deletes()), (KEYS / 4, 0));
+        assert_eq!((store.len(), store.tombstone_count()), (KEYS / 4, 0));
         assert_size(store, bytes_per_key, &format!("{case}, after overwrites and deletes"));
     }
 }

@@ -95,7 +95,7 @@ impl BatchSelector {
         now: Instant,
     ) -> Option<UncommittedChanges> {
         let store = agent.engine().state();
-        let size = StoreSize { bytes: store.bytes(), tombstones: store.deletes() };
+        let size = StoreSize { bytes: store.bytes(), tombstones: store.tombstone_count() };
         if is_failing && size >= self.size_at_last_batch {
             return None;
         }

@@ -6,7 +6,7 @@ use rumormill_api::{
     ReportView,
 };
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::wire::Report;
+use rumormill_core::wire::StatusReport;
 use rumormill_core::{Engine, Instant, Kind, NodeId, State, Status, Store};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -57,7 +57,7 @@ pub fn catalog(engine: &Engine<Store>, now: Instant) -> Catalog {
     catalog
 }
 
-fn report_view(engine: &Engine<Store>, at: Instant, report: &Report) -> ReportView {
+fn report_view(engine: &Engine<Store>, at: Instant, report: &StatusReport) -> ReportView {
     ReportView {
         at_us: engine.state().unix(at).as_micros(),
         version: report.version,

@@ -298,8 +298,8 @@ impl ValidatedChange {
     ) -> Result<bool, WriteError> {
         match self {
             Self::Set(value, ttl) => engine.set(key, value, ttl, now).map(|()| true),
-            Self::Put(value) => engine.put(key, value, None, now).map(|()| true),
-            Self::PutAll(values) => engine.put_all(key, values, now).map(|()| true),
+            Self::Put(value) => engine.set_multi_value(key, value, None, now).map(|()| true),
+            Self::PutAll(values) => engine.set_concurrent_values(key, values, now).map(|()| true),
             Self::Increment(by) => engine.increment(key, by, None, now).map(|_| true),
             Self::Add(element) => engine.add(key, &element, None, now),
             Self::Remove(element) => engine.remove(key, &element, now),

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rumormill_api::demo::shop::LARGER_SIDE;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::ordered::Map;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Codec, Duration, Input, Instant, LinkId};
 use std::collections::VecDeque;
 
@@ -57,7 +57,7 @@ impl Network {
         }
     }
 
-    pub(crate) fn close(&mut self, from: End, refusal: Refusal, now: Instant) {
+    pub(crate) fn close(&mut self, from: End, refusal: CloseReason, now: Instant) {
         self.deliveries.retain(|delivery| delivery.to != from);
         if let Some(peer) = self.peers.remove(&from) {
             self.peers.remove(&peer);

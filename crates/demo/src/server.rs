@@ -89,7 +89,7 @@ impl Server {
         if is_survey_due {
             self.next_survey_at = end + SURVEY_INTERVAL;
             self.sockets.retain(|_, node| {
-                node.call_agent(|agent, now| agent.engine_mut(now).survey(SURVEYED, now)).is_ok()
+                node.call_agent(|agent, now| agent.engine_mut(now).request_status(SURVEYED, now)).is_ok()
             });
         }
     }

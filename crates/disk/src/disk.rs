@@ -73,14 +73,13 @@ pub enum CommitError {
     /// The file was damaged or removed. The next commit must contain the whole store; see
     /// [`Store::forget_saved`].
     #[error("the state file was lost and will be rewritten: {0}")]
-    Lost(SetAside),
+    Lost(QuarantinedFile),
 }
 
 /// A damaged state file that was quarantined: renamed, so that the node can start a new file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}; quarantined as {name}")]
-#[doc(alias = "quarantine")]
-pub struct SetAside {
+pub struct QuarantinedFile {
     /// The file's new name.
     pub name: String,
     /// A description of the damage.
@@ -97,7 +96,7 @@ pub struct Opened<M: Medium> {
     /// The saved peer addresses, through which the node rejoins its cluster.
     pub contacts: Vec<Address>,
     /// The quarantined file, if the data was damaged.
-    pub set_aside: Option<SetAside>,
+    pub set_aside: Option<QuarantinedFile>,
 }
 
 /// The persistent storage of a running node.
@@ -107,7 +106,7 @@ pub struct Opened<M: Medium> {
 /// ```
 /// use rumormill_core::store::{Key, Limits};
 /// use rumormill_core::{Generation, Instant, NodeId, Value, Writer};
-/// use rumormill_disk::{Disk, Folder};
+/// use rumormill_disk::{Disk, LockedDirectory};
 ///
 /// # let path = std::env::temp_dir().join(format!("rumormill-doctest-{}", std::process::id()));
 /// let node = NodeId::new("a")?;
@@ -115,12 +114,12 @@ pub struct Opened<M: Medium> {
 /// // Each start needs a new generation.
 /// let writer = |generation| Writer { node: node.clone(), generation: Generation(generation) };
 ///
-/// let mut opened = Disk::open(Folder::take(&path)?, "cluster", writer(1), Limits::default())?;
+/// let mut opened = Disk::open(LockedDirectory::take(&path)?, "cluster", writer(1), Limits::default())?;
 /// opened.store.set(&key, Value::text("blue")?, None, Instant::ZERO)?;
 /// opened.disk.commit(opened.store.save(), &[])?;
 /// drop(opened);
 ///
-/// let opened = Disk::open(Folder::take(&path)?, "cluster", writer(2), Limits::default())?;
+/// let opened = Disk::open(LockedDirectory::take(&path)?, "cluster", writer(2), Limits::default())?;
 /// assert_eq!(opened.store.register(&key), Some(&Value::text("blue")?));
 /// # drop(opened);
 /// # std::fs::remove_dir_all(path)?;
@@ -292,11 +291,11 @@ impl<M: Medium> Disk<M> {
         Ok(())
     }
 
-    fn set_aside(&mut self, why: String) -> io::Result<SetAside> {
+    fn set_aside(&mut self, why: String) -> io::Result<QuarantinedFile> {
         self.file = None;
         let name = self.medium.set_aside()?;
         self.has_commit = false;
-        Ok(SetAside { name, why })
+        Ok(QuarantinedFile { name, why })
     }
 }
 

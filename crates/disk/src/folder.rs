@@ -21,8 +21,7 @@ const RESERVE_BYTES: u64 = 1 << 20;
 
 /// A data directory, locked until this value is dropped or the process exits.
 #[derive(Debug)]
-#[doc(alias = "directory")]
-pub struct Folder {
+pub struct LockedDirectory {
     pub(crate) path: PathBuf,
     /// Device and inode number of the state file when it was last opened. Used to detect that the file was
     /// replaced.
@@ -30,7 +29,7 @@ pub struct Folder {
     lock: File,
 }
 
-impl Folder {
+impl LockedDirectory {
     /// Locks a directory, creating it if necessary.
     pub fn take(path: &Path) -> Result<Self, OpenError> {
         create_directory(path)?;
@@ -40,7 +39,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for LockedDirectory {
     fn drop(&mut self) {
         // Closing the file is not enough. A child process that another thread is starting has a copy of the
         // descriptor until it executes its program, and that copy would keep the lock.
@@ -48,7 +47,7 @@ impl Drop for Folder {
     }
 }
 
-impl Medium for Folder {
+impl Medium for LockedDirectory {
     type File = FileBackend;
 
     fn open(&self) -> io::Result<FileBackend> {
@@ -135,10 +134,10 @@ mod tests {
     #[test]
     fn inherited_descriptor_does_not_keep_the_directory_locked() {
         let path = std::env::temp_dir().join(format!("rumormill-inherited-lock-{}", std::process::id()));
-        let folder = Folder::take(&path).expect("a new directory");
+        let folder = LockedDirectory::take(&path).expect("a new directory");
         let _inherited = folder.lock.try_clone().expect("a free descriptor");
         drop(folder);
-        Folder::take(&path).expect("the lock is released");
+        LockedDirectory::take(&path).expect("the lock is released");
         fs::remove_dir_all(&path).expect("the directory exists");
     }
 

@@ -8,7 +8,7 @@
 //! node writes under a new writer ID (node name and generation), so new writes cannot be confused with
 //! earlier writes that the file lacks. The node fetches those earlier writes from any peers that have them.
 //!
-//! The database is redb, which the `file` module encapsulates. [`Folder`] keeps the file in a directory;
+//! The database is redb, which the `file` module encapsulates. [`LockedDirectory`] keeps the file in a directory;
 //! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
 //! clock. The caller decides when to commit.
 
@@ -19,11 +19,17 @@ mod file;
 mod folder;
 mod os;
 
-pub use disk::{CommitError, Disk, OpenError, Opened, SetAside};
+pub use disk::{CommitError, Disk, OpenError, Opened, QuarantinedFile};
 #[doc(hidden)]
 pub use durable::sync_directory;
-pub use folder::Folder;
+pub use folder::LockedDirectory;
 pub use redb::{BackendError, StorageBackend};
+
+// Names that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use disk::QuarantinedFile as SetAside;
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use folder::LockedDirectory as Folder;
 
 use std::io;
 

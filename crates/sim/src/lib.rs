@@ -56,6 +56,7 @@ pub mod failures;
 pub mod tables;
 #[doc(hidden)]
 pub mod nightly;
+mod compat;
 
 pub use checkers::{
     Checked, Property, Violation, check, check_extended, check_extended_until_settled, check_on,
@@ -76,4 +77,8 @@ pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};
 pub use spread::{SpreadConfig, SpreadResult};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use steady::{SteadyConfig, SteadyResult};
-pub use watch::{Learned, Watch};
+pub use watch::{Delivery, Watch};
+
+// A name that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use watch::Delivery as Learned;

@@ -17,7 +17,7 @@ pub(crate) enum Scheduled {
     /// The node that dialled a link learns that its connection request was refused or timed out.
     Refused { link: u64, timed_out: bool },
     /// The node at one end of a link learns that the link is closed or broken.
-    Broken { link: u64, end: u8, why: CloseReason },
+    Broken { link: u64, end: u8, why: CloseCause },
     /// A frame arrives, or would have arrived had it not been lost.
     Frame { flight: u64 },
     /// A further part of a frame arrives over a slow uplink.
@@ -73,7 +73,7 @@ pub(crate) enum Timer {
 
 /// The reason why a link terminated, as reported to the node at one of its ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum CloseReason {
+pub(crate) enum CloseCause {
     /// The other end closed the link.
     Closed,
     /// The other end's host crashed.

@@ -234,7 +234,7 @@ impl SpreadConfig {
     }
 
     fn has_write_traffic_ended(&self, sim: &Sim, all_informed: Option<Instant>) -> bool {
-        if sim.owes_payload() {
+        if sim.has_pending_data() {
             return false;
         }
         let Some(all_informed) = all_informed else { return self.strategy == Strategy::Tree };

@@ -13,7 +13,7 @@
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, ScenarioError};
 use crate::sim::Sim;
-use rumormill_core::engine::Tally;
+use rumormill_core::engine::TrafficCounters;
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
@@ -210,7 +210,7 @@ pub(crate) const WRITE_MESSAGE_KINDS: [MessageKind; 6] = [
 
 /// Traffic counters, indexed by message kind.
 #[derive(Debug, Clone, Copy, Default)]
-struct TrafficByKind([Tally; MessageKind::ALL.len()]);
+struct TrafficByKind([TrafficCounters; MessageKind::ALL.len()]);
 
 impl TrafficByKind {
     fn sent_so_far(sim: &Sim) -> Self {
@@ -218,18 +218,18 @@ impl TrafficByKind {
     }
 
     fn since(mut self, before: &Self) -> Self {
-        for (tally, before) in self.0.iter_mut().zip(before.0) {
-            tally.messages -= before.messages;
-            tally.bytes -= before.bytes;
+        for (traffic, before) in self.0.iter_mut().zip(before.0) {
+            traffic.messages -= before.messages;
+            traffic.bytes -= before.bytes;
         }
         self
     }
 
-    fn total_of_kinds(&self, kinds: &[MessageKind]) -> Tally {
+    fn total_of_kinds(&self, kinds: &[MessageKind]) -> TrafficCounters {
         let totals = kinds.iter().map(|kind| self.0[*kind as usize]);
-        totals.fold(Tally::default(), |sum, tally| Tally {
-            messages: sum.messages + tally.messages,
-            bytes: sum.bytes + tally.bytes,
+        totals.fold(TrafficCounters::default(), |sum, traffic| TrafficCounters {
+            messages: sum.messages + traffic.messages,
+            bytes: sum.bytes + traffic.bytes,
         })
     }
 }

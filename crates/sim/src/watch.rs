@@ -2,13 +2,12 @@
 //! over how many hops. Tracking does not affect the simulation.
 
 use rumormill_core::id::Writer;
-use rumormill_core::store::Place;
+use rumormill_core::store::EntryKey;
 use rumormill_core::{Cause, Engine, Instant, MessageKind, Store};
 
 /// Describes how a node received a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(alias = "delivery", alias = "receipt")]
-pub struct Learned {
+pub struct Delivery {
     /// Simulated time at which the node received the write.
     pub at: Instant,
     /// Number of network hops that the write took from the writing node to this node. 0 at the writing node.
@@ -31,14 +30,14 @@ pub struct Watch {
     /// Sequence number of the write. Each writer numbers its own writes consecutively.
     pub sequence: u32,
     /// Identifies the store entry that the write changed, such as a register or one element of a set.
-    pub place: Option<Place>,
+    pub place: Option<EntryKey>,
     /// The key that was written.
     pub key: String,
     /// Simulated time of the write.
     pub at: Instant,
     /// For each node, when and from which peer it last received the write. An entry is kept when its node
     /// loses its data, because messages in which that node forwarded the write may still be in flight.
-    delivery_by_node: Vec<Option<Learned>>,
+    delivery_by_node: Vec<Option<Delivery>>,
     /// Entries of `delivery_by_node` that were replaced because the node lost its data and received the write
     /// again. Each is paired with the node's index, oldest first.
     replaced_deliveries: Vec<ReplacedDelivery>,
@@ -50,7 +49,7 @@ pub struct Watch {
 #[derive(Debug, Clone)]
 struct ReplacedDelivery {
     node: u32,
-    delivery: Learned,
+    delivery: Delivery,
 }
 
 impl Watch {
@@ -65,9 +64,9 @@ impl Watch {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
         let place = engine.state().place(&writer, sequence).cloned();
-        let mut learned = vec![None; nodes as usize];
+        let mut delivery_by_node = vec![None; nodes as usize];
         let mut has_write = vec![false; nodes as usize];
-        learned[node as usize] = Some(Learned { at: now, hops: 0, from: node, by: None });
+        delivery_by_node[node as usize] = Some(Delivery { at: now, hops: 0, from: node, by: None });
         has_write[node as usize] = true;
         let key = key.into();
         let replaced_deliveries = Vec::new();
@@ -79,7 +78,7 @@ impl Watch {
             place,
             key,
             at: now,
-            delivery_by_node: learned,
+            delivery_by_node,
             replaced_deliveries,
             has_write_by_node: has_write,
             informed_node_count: 1,
@@ -88,7 +87,7 @@ impl Watch {
     }
 
     /// Returns how a node received the write, or `None` if the node does not have it.
-    pub fn learned(&self, node: u32) -> Option<Learned> {
+    pub fn delivery(&self, node: u32) -> Option<Delivery> {
         self.has_write_by_node
             .get(node as usize)
             .filter(|has_write| **has_write)
@@ -100,19 +99,19 @@ impl Watch {
     ///
     /// The result is empty if `node` does not have the write. An intermediate node may since have lost its
     /// data and received the write again. Its element still describes the delivery that it forwarded.
-    pub fn path(&self, node: u32) -> Vec<(u32, Learned)> {
+    pub fn path(&self, node: u32) -> Vec<(u32, Delivery)> {
         let mut path = Vec::new();
-        let mut next = self.learned(node).map(|learned| (node, learned));
-        while let Some((node, learned)) = next {
-            path.push((node, learned));
+        let mut next = self.delivery(node).map(|delivery| (node, delivery));
+        while let Some((node, delivery)) = next {
+            path.push((node, delivery));
             let replaced_deliveries =
-                self.replaced_deliveries.iter().filter(|replaced| replaced.node == learned.from);
+                self.replaced_deliveries.iter().filter(|replaced| replaced.node == delivery.from);
             let mut of_sender = replaced_deliveries
                 .map(|replaced| replaced.delivery)
-                .chain(self.delivery_by_node[learned.from as usize]);
+                .chain(self.delivery_by_node[delivery.from as usize]);
             let previous =
-                of_sender.rfind(|delivery| delivery.hops < learned.hops && delivery.at <= learned.at);
-            next = previous.map(|delivery| (learned.from, delivery));
+                of_sender.rfind(|earlier| earlier.hops < delivery.hops && earlier.at <= delivery.at);
+            next = previous.map(|earlier| (delivery.from, earlier));
         }
         path.reverse();
         path
@@ -128,12 +127,12 @@ impl Watch {
         self.hops_max
     }
 
-    /// Returns the result of [`Watch::learned`] for each node, in index order.
-    pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
+    /// Returns the result of [`Watch::delivery`] for each node, in index order.
+    pub fn iter(&self) -> impl Iterator<Item = Option<Delivery>> {
         self.delivery_by_node
             .iter()
             .zip(&self.has_write_by_node)
-            .map(|(learned, has_write)| if *has_write { *learned } else { None })
+            .map(|(delivery, has_write)| if *has_write { *delivery } else { None })
     }
 
     /// Returns `true` if the engine's store reports that it has seen the write.
@@ -156,8 +155,8 @@ impl Watch {
         if self.has_write_by_node[node as usize] || !self.is_seen(engine) {
             return false;
         }
-        let hops = self.delivery_by_node[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
-        let before = self.delivery_by_node[node as usize].replace(Learned {
+        let hops = self.delivery_by_node[from as usize].map_or(0, |delivery| delivery.hops).saturating_add(1);
+        let before = self.delivery_by_node[node as usize].replace(Delivery {
             at: now,
             hops,
             from,
@@ -174,7 +173,7 @@ impl Watch {
     /// The time and sender of the original delivery are kept.
     pub(crate) fn on_node_recovered(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
-            self.delivery_by_node[node as usize].get_or_insert(Learned {
+            self.delivery_by_node[node as usize].get_or_insert(Delivery {
                 at: now,
                 hops: 0,
                 from: node,

@@ -311,9 +311,8 @@ impl NodeBuilder {
     /// By default the node serves the built-in dashboard (cargo feature `dashboard` or `page`), or else a
     /// page that explains how to get it.
     #[must_use]
-    #[doc(alias = "dashboard")]
-    pub fn page(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.dashboard_dir = Some(folder.into());
+    pub fn dashboard_dir(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.dashboard_dir = Some(directory.into());
         self
     }
 
@@ -404,17 +403,12 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets the seed of the node's random choices. By default every start uses a different seed.
+    /// Sets the seed of the node's random choices. By default every start uses a different seed. To add a seed node, use
+    /// [`join`](Self::join).
     #[must_use]
     pub fn random_seed(mut self, seed: u64) -> Self {
         self.random_seed = Some(seed);
         self
-    }
-
-    /// Another name for [`random_seed`](Self::random_seed). To add a seed node, use [`join`](Self::join).
-    #[must_use]
-    pub fn seed(self, seed: u64) -> Self {
-        self.random_seed(seed)
     }
 
     /// Sets the cluster keys. The node then uses TLS between nodes, and rejects peers that have none of the
@@ -433,8 +427,7 @@ impl NodeBuilder {
     /// A client that has a key sends requests only to a node that proves knowledge of it. A loopback-only
     /// node without [cluster keys](Self::keys) reads this file to give that proof.
     #[must_use]
-    #[doc(alias = "client key file")]
-    pub fn commands_key(mut self, file: impl Into<PathBuf>) -> Self {
+    pub fn client_key_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.local_client_key_file = Some(file.into());
         self
     }

@@ -12,7 +12,7 @@ use rumormill_agent::write::to_engine_duration;
 use rumormill_agent::{Recovered, Savers};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};
-use rumormill_disk::{Disk, Folder, OpenError, Opened};
+use rumormill_disk::{Disk, LockedDirectory, OpenError, Opened};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -114,12 +114,12 @@ async fn open_disk(
     cluster: &str,
     writer: Writer,
     identity: StoredIdentity,
-) -> Result<(Store, Vec<Address>, Disk<Folder>), StartError> {
+) -> Result<(Store, Vec<Address>, Disk<LockedDirectory>), StartError> {
     let path = folder.clone();
     let is_leaf = cluster == LEAF_CLUSTER;
     let cluster = cluster.to_owned();
     let open = move || {
-        let open_as = |writer| Disk::open(Folder::take(&path)?, &cluster, writer, Limits::default());
+        let open_as = |writer| Disk::open(LockedDirectory::take(&path)?, &cluster, writer, Limits::default());
         match open_as(writer.clone()) {
             Err(OpenError::Foreign { cluster: theirs, node })
                 if identity == StoredIdentity::TakeName && theirs == cluster =>
@@ -130,7 +130,7 @@ async fn open_disk(
             Err(OpenError::Foreign { cluster: theirs, node })
                 if identity == StoredIdentity::Replace && theirs != LEAF_CLUSTER =>
             {
-                let opened = Disk::adopt(Folder::take(&path)?, &cluster, writer, Limits::default())?;
+                let opened = Disk::adopt(LockedDirectory::take(&path)?, &cluster, writer, Limits::default())?;
                 warn!(target: LOG_TARGET, previous_node = node, previous_cluster = theirs, "adopted the data directory, and removed its saved peer addresses");
                 if theirs == cluster {
                     warn!(target: LOG_TARGET, "the cluster name is unchanged, so this node's writes reach every member that it meets; give a copy another cluster name, and a renamed node a seed");

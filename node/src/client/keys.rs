@@ -50,7 +50,7 @@ impl Client {
     /// Returns the entries whose keys start with `prefix`, in key order (`GET /api/v1/keys`).
     ///
     /// # Errors
-    /// See [`ClientError`]. The listing must fit in [`ANSWER_BYTES_MAX`](super::ANSWER_BYTES_MAX).
+    /// See [`ClientError`]. The listing must fit in [`RESPONSE_BYTES_MAX`](super::RESPONSE_BYTES_MAX).
     pub async fn list_keys(&self, prefix: &str) -> Result<Vec<EntryView>, ClientError> {
         let list: KeyList = self.get(&format!("keys?prefix={}", query_value(prefix))).await?;
         Ok(list.keys)

@@ -3,7 +3,7 @@
 use super::error::ClientError;
 use super::mismatch::{Sender, describe_mismatch, request_cluster_name, with_cluster_name};
 use super::pool::{Connection, ConnectionPool};
-use super::timeouts::{ANSWER_TIMEOUT, response_timeout};
+use super::timeouts::{RESPONSE_TIMEOUT, response_timeout};
 use crate::net::address::is_loopback;
 use crate::net::connector::{ConnectError, Connector, Server};
 use crate::net::user_agent::USER_AGENT;
@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// Maximum size of a response in bytes. It is enough for about a million small entries.
-pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
+pub const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Maximum size of a `/healthz` response in bytes.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
@@ -375,7 +375,7 @@ impl Client {
         };
         let mut connection = match idle {
             Some(connection) => connection,
-            None => self.with_timeout(ANSWER_TIMEOUT, self.connect()).await?,
+            None => self.with_timeout(RESPONSE_TIMEOUT, self.connect()).await?,
         };
         if let Some(offer) = &connection.key_proof {
             request.headers_mut().insert(KEY, offer.clone());
@@ -471,9 +471,9 @@ impl Client {
     }
 
     async fn read_body(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
-        let body = self.read_body_up_to(response, ANSWER_BYTES_MAX).await?;
+        let body = self.read_body_up_to(response, RESPONSE_BYTES_MAX).await?;
         body.ok_or_else(|| {
-            self.unexpected_response_error(format!("the response exceeds {ANSWER_BYTES_MAX} bytes"))
+            self.unexpected_response_error(format!("the response exceeds {RESPONSE_BYTES_MAX} bytes"))
         })
     }
 
@@ -482,7 +482,7 @@ impl Client {
         response: Response<Incoming>,
         bytes_max: usize,
     ) -> Result<Option<Bytes>, ClientError> {
-        self.with_timeout(ANSWER_TIMEOUT, async {
+        self.with_timeout(RESPONSE_TIMEOUT, async {
             match Limited::new(response.into_body(), bytes_max).collect().await {
                 Ok(body) => Ok(Some(body.to_bytes())),
                 Err(error) if error.is::<LengthLimitError>() => Ok(None),

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 /// Time limit for a response. Nodes normally respond within milliseconds. A request that deploys or compares bundles
 /// may take two minutes.
-#[doc(alias = "response timeout")]
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time limit for the response of a route that unpacks bundles. A node handles one such request at a time, and each can take
 /// seconds on a busy machine.
@@ -17,7 +16,7 @@ const ARCHIVE_ROUTES: [&str; 2] = ["/api/v1/deployments/", "/api/v1/diffs/"];
 
 pub(super) fn response_timeout<B>(request: &Request<B>) -> Duration {
     let is_archive_route = ARCHIVE_ROUTES.iter().any(|route| request.uri().path().starts_with(route));
-    if is_archive_route && request.method() == Method::POST { ARCHIVE_TIMEOUT } else { ANSWER_TIMEOUT }
+    if is_archive_route && request.method() == Method::POST { ARCHIVE_TIMEOUT } else { RESPONSE_TIMEOUT }
 }
 
 #[cfg(test)]

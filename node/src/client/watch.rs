@@ -1,7 +1,7 @@
 //! Watches: resumable streams of server-sent events.
 
 use super::error::ClientError;
-use super::requests::{ANSWER_BYTES_MAX, Client, query_value};
+use super::requests::{Client, RESPONSE_BYTES_MAX, query_value};
 use http_body_util::BodyExt;
 use hyper::Method;
 use hyper::body::Incoming;
@@ -40,7 +40,7 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
+        self.subscribe(&format!("watch?prefix={}", query_value(prefix)), after).await
     }
 
     /// Watches the members and their instances (`GET /api/v1/watch/cluster`). Read each event as a
@@ -49,17 +49,17 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn watch_catalog(&self) -> Result<WatchStream, ClientError> {
-        self.follow("watch/cluster", None).await
+        self.subscribe("watch/cluster", None).await
     }
 
-    /// Like [`follow`](Self::follow), but fails with the status 503 unless the node is ready.
+    /// Like [`subscribe`](Self::subscribe), but fails with the status 503 unless the node is ready.
     ///
     /// # Errors
     /// See [`ClientError`].
     #[doc(hidden)]
     pub async fn follow_if_ready(&self, path: &str) -> Result<WatchStream, ClientError> {
         self.request(Method::GET, "/readyz", &[], None).await?;
-        let stream = self.follow(path, None).await?;
+        let stream = self.subscribe(path, None).await?;
         // Check again, because the node may have restarted between the two requests.
         self.request(Method::GET, "/readyz", &[], None).await?;
         Ok(stream)
@@ -69,8 +69,7 @@ impl Client {
     ///
     /// # Errors
     /// See [`ClientError`].
-    #[doc(alias = "subscribe")]
-    pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
+    pub async fn subscribe(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
         let (response, _) =
             self.request(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
@@ -141,7 +140,7 @@ impl WatchStream {
     }
 
     pub(super) async fn reopen(&self) -> Result<Self, ClientError> {
-        self.client.follow(&self.path, self.last_event_id.as_deref()).await
+        self.client.subscribe(&self.path, self.last_event_id.as_deref()).await
     }
 
     /// Waits for the next item. Returns `None` when the node ends the stream.
@@ -170,7 +169,7 @@ impl WatchStream {
                 }
             }
             searched = self.buffer.len();
-            if searched > ANSWER_BYTES_MAX {
+            if searched > RESPONSE_BYTES_MAX {
                 return Err(self.client.unexpected_response_error("an event is too long".to_owned()));
             }
             let why = match timeout(SILENCE_MAX, self.body.frame()).await {

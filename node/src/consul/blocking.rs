@@ -138,7 +138,7 @@ impl BlockingQueries {
             tokio::select! {
                 _ = async { latest.wait_for(differs).await.map(drop) } => {}
                 () = sleep_until(arrived + wait) => {}
-                _ = self.context.node.left() => {
+                _ = self.context.node.exited() => {
                     // If this fails, the last result is the best one available.
                     let _ = watcher.refresh(&self.context, Instant::now()).await;
                     sleep_until(arrived + OUTDATED_DELAY).await;

@@ -109,14 +109,14 @@ impl NodeHandle {
     }
 
     /// Like [`NodeHandle::leave`], but with a custom time limit for handing off a large store.
-    /// [`NodeHandle::left_behind`] reports the keys that were not handed off.
+    /// [`NodeHandle::unreplicated_keys`] reports the keys that were not handed off.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
         self.0.rate_limits.publish_all(&self.0.caller).await;
         self.request(Leave { limit: to_engine_duration(limit) }).await?;
-        match self.left().await {
+        match self.exited().await {
             ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
             _ => Ok(()),
         }
@@ -127,14 +127,13 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails if the node has stopped.
-    #[doc(alias = "unreplicated keys")]
-    pub async fn left_behind(&self) -> Result<u64, Stopped> {
-        self.call_driver(|driver| driver.engine().left_behind()).await
+    pub async fn unreplicated_keys(&self) -> Result<u64, Stopped> {
+        self.call_driver(|driver| driver.engine().unreplicated_keys()).await
     }
 
     /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
     /// reason.
-    pub async fn left(&self) -> ExitReason {
+    pub async fn exited(&self) -> ExitReason {
         let mut ending = self.0.exit_reason.clone();
         let ended = ending.wait_for(Option::is_some).await;
         // An orderly exit always sets a reason, so a missing one means a failure.
@@ -184,7 +183,7 @@ impl NodeHandle {
         let (sender, receiver) = oneshot::channel();
         let report = Box::new(move |driver: &mut StoreDriver| {
             let mut status = extended_status(driver);
-            status.extension.unreplicated_keys = Some(driver.engine().left_behind());
+            status.extension.unreplicated_keys = Some(driver.engine().unreplicated_keys());
             // The caller may have been cancelled.
             let _ = sender.send(status);
         });
@@ -212,7 +211,7 @@ impl NodeHandle {
         tokio::select! {
             biased;
             opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),
-            _ = self.left() => Err(Stopped),
+            _ = self.exited() => Err(Stopped),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Withdraws access at run time, by rotating cluster keys or by revoking tokens.
 
 use super::node_handle::NodeHandle;
-use crate::trust::{ExchangeError, Keys, TokenId};
+use crate::trust::{Keys, RotateKeysError, TokenId};
 use rumormill_agent::request::Revoke;
 use rumormill_agent::write::ChangeError;
 use rumormill_api::rollouts::RevokedRollouts;
@@ -14,10 +14,9 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails if the node was started without keys, or has stopped.
-    #[doc(alias = "rotate_keys")]
-    pub async fn exchange_keys(&self, keys: &Keys) -> Result<(), ExchangeError> {
+    pub async fn rotate_keys(&self, keys: &Keys) -> Result<(), RotateKeysError> {
         let proofs = self.call_driver(|driver| driver.proofs.clone()).await?;
-        proofs.ok_or(ExchangeError::Keyless)?.replace_keys(keys);
+        proofs.ok_or(RotateKeysError::Keyless)?.replace_keys(keys);
         Ok(())
     }
 

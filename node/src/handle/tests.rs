@@ -58,11 +58,11 @@ async fn mass_expiry_is_interleaved_with_calls() {
 async fn exit_reason_distinguishes_shutdown_from_failure() {
     let stopped = start().await;
     stopped.shutdown().await;
-    assert_eq!(stopped.left().await, ExitReason::ShutDown);
+    assert_eq!(stopped.exited().await, ExitReason::ShutDown);
     let failed = start().await;
     let outcome = failed.call_driver(|_| panic!("deliberate panic in the driver")).await;
     assert_eq!(outcome, Err::<(), _>(Stopped));
-    assert_eq!(failed.left().await, ExitReason::Failed);
+    assert_eq!(failed.exited().await, ExitReason::Failed);
     failed.shutdown().await;
 }
 
@@ -72,7 +72,7 @@ async fn leave_reports_its_status_after_an_immediate_shutdown() {
     let mut leave = std::pin::pin!(node.leave_and_report());
     tokio::select! {
         biased;
-        _ = node.left() => node.shutdown().await,
+        _ = node.exited() => node.shutdown().await,
         _ = &mut leave => panic!("the report preceded the leave"),
     }
     assert_eq!(leave.await.unwrap().base.status, rumormill_core::Status::Left);

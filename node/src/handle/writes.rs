@@ -116,18 +116,6 @@ impl NodeHandle {
         Ok(written.entry.expect("the register was just written"))
     }
 
-    /// Another name for [`set_multi_value`](Self::set_multi_value). To write an ordinary value, use [`set`](Self::set).
-    ///
-    /// # Errors
-    /// Fails like [`NodeHandle::set`].
-    pub async fn put(
-        &self,
-        key: &str,
-        value: impl Into<serde_json::Value>,
-    ) -> Result<EntryView, ChangeError> {
-        self.set_multi_value(key, value).await
-    }
-
     /// Adds `by`, which may be negative, to a counter. Returns the new sum on this node.
     ///
     /// # Errors

@@ -5,7 +5,7 @@
 
 use rumormill_agent::misconfiguration::Misconfiguration;
 use rumormill_core::engine::{Due, Notice, SyncState};
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
 use std::collections::HashMap;
 use std::fmt;
@@ -170,7 +170,12 @@ pub(crate) fn timer_stuck(node: &NodeId, due: Due) {
 }
 
 /// Logs a link that this node closed.
-pub(crate) fn link_closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
+pub(crate) fn link_closed(
+    node: &NodeId,
+    link: LinkId,
+    remote: &str,
+    CloseReason { code, reason }: &CloseReason,
+) {
     match code {
         code if is_routine_close(*code) => {
             debug!(target: TARGET, %node, remote, %code, %reason, "closed a link")
@@ -189,7 +194,7 @@ pub(crate) fn link_closed(node: &NodeId, link: LinkId, remote: &str, Refusal { c
 }
 
 /// Logs a link that the peer closed.
-pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason }: &Refusal) {
+pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, CloseReason { code, reason }: &CloseReason) {
     if is_routine_close(*code) || *code == CloseCode::Myself {
         debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
     } else {

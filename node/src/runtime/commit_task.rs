@@ -17,7 +17,7 @@ use rumormill_agent::commit::{
 use rumormill_agent::history::RewriteResult;
 use rumormill_core::store::Saved;
 use rumormill_core::{Address, NodeId};
-use rumormill_disk::{CommitError, Disk, Folder};
+use rumormill_disk::{CommitError, Disk, LockedDirectory};
 use std::fmt::Debug;
 use std::mem;
 use std::pin::pin;
@@ -53,7 +53,7 @@ pub(crate) trait StateFile: Debug + Send {
     fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError>;
 }
 
-impl StateFile for Disk<Folder> {
+impl StateFile for Disk<LockedDirectory> {
     fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         Disk::commit(self, changes, contacts)
     }

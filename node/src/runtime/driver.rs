@@ -19,7 +19,7 @@ use crate::trust::{Credential, KeyProofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use rumormill_core::engine::Watchdog;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
 };
@@ -423,7 +423,7 @@ impl<L: Logic> Driver<L> {
         }
     }
 
-    fn record_close(&mut self, link: &LinkHandle, refusal: &Refusal) {
+    fn record_close(&mut self, link: &LinkHandle, refusal: &CloseReason) {
         // Without cluster keys, only the gossip handshake compares the cluster names.
         if refusal.code == CloseCode::Cluster
             && let Some(address) = &link.dialled_address
@@ -588,7 +588,7 @@ impl<L: Logic> Driver<L> {
         }
     }
 
-    fn close(&mut self, link: LinkId, refusal: Refusal) {
+    fn close(&mut self, link: LinkId, refusal: CloseReason) {
         let Some(line) = self.links.remove(&link) else { return };
         log::link_closed(self.logic.engine().id(), link, &line.remote_addr, &refusal);
         self.record_close(&line, &refusal);
@@ -599,7 +599,7 @@ impl<L: Logic> Driver<L> {
     /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
     async fn close_all(mut self) {
         for line in std::mem::take(&mut self.links).into_values() {
-            let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");
+            let refusal = CloseReason::new(CloseCode::GoingAway, "the node stops");
             let _ = line.commands.close_request.send(refusal);
         }
         drop(self.link_events);

@@ -333,7 +333,7 @@ impl EventHub {
         if self.next_status_request_at.is_some_and(|at| at <= now) {
             self.next_status_request_at = None;
             if self.observer_sender.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {
-                engine.survey(SURVEYED, now);
+                engine.request_status(SURVEYED, now);
                 self.next_status_request_at = Some(now + SURVEY_INTERVAL);
             } else {
                 self.observer_sender = None;

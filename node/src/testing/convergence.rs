@@ -24,8 +24,8 @@ pub(super) async fn read_view(node: &NodeHandle) -> Option<View> {
         if engine.is_stopped() {
             return None;
         }
-        let members = engine.members().iter().filter(|member| !member.status.is_gone());
-        let instances = engine.instances().filter(|(member, _)| !member.status.is_gone());
+        let members = engine.members().iter().filter(|member| !member.status.is_inactive());
+        let instances = engine.instances().filter(|(member, _)| !member.status.is_inactive());
         Some(View {
             id: engine.id().clone(),
             is_ready: engine.sync_status().is_ready,

@@ -8,7 +8,7 @@ use crate::net::link::{CONNECT_TIMEOUT, LinkEnd, LinkEvent, LinkInbox, LinkOpene
 use bytes::Bytes;
 use futures_util::FutureExt;
 use rumormill_core::engine::LinkFailure;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, Codec, LinkId};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -19,7 +19,7 @@ const RETRANSMIT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 enum Payload {
     Frame(Bytes),
-    Close(Refusal),
+    Close(CloseReason),
     Reset,
 }
 

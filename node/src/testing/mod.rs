@@ -26,7 +26,7 @@
 //!
 //! # Repeating a run
 //!
-//! With a paused clock, the same [seed](ClusterBuilder::seed) gives the same faults and the same final state. The application's
+//! With a paused clock, the same [random seed](ClusterBuilder::random_seed) gives the same faults and the same final state. The application's
 //! own sources of randomness can still change a run: an unbiased `select!`, the order of a `HashMap`, or two tasks that write
 //! in response to the same event.
 //!

@@ -17,7 +17,7 @@ pub struct ClusterBuilder {
 
 impl ClusterBuilder {
     /// Sets the seed of the nodes' random choices and of packet loss. The default is 0.
-    pub fn seed(mut self, seed: u64) -> Self {
+    pub fn random_seed(mut self, seed: u64) -> Self {
         self.seed = seed;
         self
     }

@@ -32,12 +32,16 @@ pub use claims::{Claims, InvalidTokenName};
 pub(crate) use dial::{NoKey, as_tls_error, begin, is_plaintext_peer, is_untrusted_certificate};
 pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
-pub use proof::ExchangeError;
+pub use proof::RotateKeysError;
 pub(crate) use proof::{Credential, Invalidated, KEY, KeyProofs, ROLE, invalidated, while_valid};
 pub(crate) use rumormill_agent::tokens::Scope;
 pub use rumormill_agent::tokens::{
     InvalidScope, InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
 };
 pub use rumormill_api::Role;
+
+// A name that released programs use.
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use proof::RotateKeysError as ExchangeError;
 pub(crate) use stream::Stream;
 pub(crate) use token::{BadToken, LatestToken};

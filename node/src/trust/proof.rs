@@ -31,7 +31,7 @@ pub(crate) const ROLE: HeaderName = HeaderName::from_static("rumormill-role");
 
 /// An error from rotating the cluster keys. The active keys are unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ExchangeError {
+pub enum RotateKeysError {
     /// The node was started without a cluster key and does not use TLS.
     #[error("the node was started without a cluster key; restart it with one")]
     Keyless,

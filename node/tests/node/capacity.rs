@@ -14,7 +14,7 @@ async fn full_node() -> NodeHandle {
     let node = node("full").store_bytes_max(1_000).start().await.expect("start");
     node.set("register", "1234").await.expect("set");
     node.set_for("lease", "1234", HOUR).await.expect("set");
-    node.put("multi", "1234").await.expect("put");
+    node.set_multi_value("multi", "1234").await.expect("put");
     node.increment("counter", 1).await.expect("increment");
     node.set_add("set", "member").await.expect("add");
     node.set("filler", "x".repeat(2_000)).await.expect("set");

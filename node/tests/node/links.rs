@@ -3,7 +3,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use rumormill_core::wire::{
-    FRAME_BYTES_MAX, Frame, Hello, Message as WireMessage, Report, VERSION, encode, encode_hello,
+    FRAME_BYTES_MAX, Frame, Hello, Message as WireMessage, StatusReport, VERSION, encode, encode_hello,
 };
 use rumormill_core::{Codec, Generation, Incarnation, NodeId, State, Status, Store, Tuning};
 use rumormill_node::NodeHandle;
@@ -108,7 +108,7 @@ async fn garbage_after_handshake_closes_link() {
 
 #[tokio::test]
 async fn truncated_frame_closes_link() {
-    let report = WireMessage::<(), ()>::Report(Report { tokens: Some(1), ..Report::default() });
+    let report = WireMessage::<(), ()>::Report(StatusReport { tokens: Some(1), ..StatusReport::default() });
     let whole = encode(&Frame { number: 1, message: report }, Codec::Postcard);
     let cut = Message::Binary(whole.slice(..whole.len() - 3));
     check(vec![handshake_message(), cut], 4400, "malformed", "in a message").await;

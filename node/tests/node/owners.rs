@@ -45,7 +45,7 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
     );
     check_problem(&request(last, "GET", "/api/v1/owners/a?n=0", &[], "").await, 400, "invalid-query", "n");
     let client = Client::new(&last.url()).expect("a URL");
-    let mut watch = client.follow("watch/owners/a/b", None).await.expect("the node responds");
+    let mut watch = client.subscribe("watch/owners/a/b", None).await.expect("the node responds");
     let mut next = async || {
         let list = timeout(LIMIT, watch.next_as::<OwnerList>()).await.expect("in time");
         list.expect("the peer reads").flatten().map(|list| list.owners)

@@ -51,7 +51,7 @@ async fn get(node: &NodeHandle, path: &str, name: &'static str, value: &str) -> 
 #[tokio::test]
 async fn index_names_the_node_and_is_read_per_request() {
     let folder = Folder::new();
-    let node = node("web").page(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
     let page = get(&node, "/", "accept-encoding", "br").await;
     let expected =
         "<!doctype html><html><HEAD><meta name=\"rumormill-node\" content=\"web\"><title>A page</title>";
@@ -69,7 +69,7 @@ async fn index_names_the_node_and_is_read_per_request() {
 #[tokio::test]
 async fn content_coding_follows_accept_encoding() {
     let folder = Folder::new();
-    let node = node("web").page(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
     let script = format!("/{SCRIPT}");
     let mut tags = Vec::new();
     for (accepted, coding) in [
@@ -116,7 +116,7 @@ async fn content_coding_follows_accept_encoding() {
 #[tokio::test]
 async fn matching_etag_returns_not_modified() {
     let folder = Folder::new();
-    let node = node("web").page(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
     let script = format!("/{SCRIPT}");
     let tag = get(&node, &script, "accept-encoding", "br").await.headers["etag"].clone();
     for (known, status) in [
@@ -148,7 +148,7 @@ async fn paths_outside_the_dashboard_are_not_served() {
         std::os::unix::fs::symlink("parts/icon.svg", folder.0.join("inner.svg"))
             .expect("a link for the test");
     }
-    let node = node("web").page(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
     #[cfg(unix)]
     assert_eq!(request(&node, "GET", "/inner.svg", &[], "").await.body, "<svg/>", "a link within the folder");
     for path in [
@@ -182,7 +182,8 @@ async fn paths_outside_the_dashboard_are_not_served() {
 async fn missing_dashboard_is_reported_with_instructions() {
     let folder = Folder::new();
     let parts = folder.0.join("parts");
-    let refused = node("web").page(&parts).start().await.expect_err("the directory has no index.html");
+    let refused =
+        node("web").dashboard_dir(&parts).start().await.expect_err("the directory has no index.html");
     assert!(matches!(&refused, StartError::Page(named) if *named == parts), "{refused}");
     // The instructions appear only if no dashboard is embedded.
     let node = node("web").start().await.expect("start");

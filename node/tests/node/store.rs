@@ -23,9 +23,9 @@ async fn all_value_kinds_replicate() {
     assert_eq!(nodes[1].set_remove("tags", "red").await, Ok(false));
     all_read(&nodes, "tags", &json!([{ "deep": 1 }])).await;
 
-    nodes[0].put("who", "a").await.expect("put");
+    nodes[0].set_multi_value("who", "a").await.expect("put");
     all_read(&nodes, "who", &json!(["a"])).await;
-    let put = nodes[1].put("who", "b").await.expect("put");
+    let put = nodes[1].set_multi_value("who", "b").await.expect("put");
     assert_eq!((put.kind, put.value), (Kind::MultiValue, json!(["b"])));
     all_read(&nodes, "who", &json!(["b"])).await;
 
@@ -44,8 +44,8 @@ async fn all_value_kinds_replicate() {
 #[tokio::test]
 async fn concurrent_puts_are_kept_until_overwritten() {
     let nodes = [node("m1").start().await.expect("start"), node("m2").start().await.expect("start")];
-    nodes[0].put("who", "a").await.expect("put");
-    nodes[1].put("who", "b").await.expect("put");
+    nodes[0].set_multi_value("who", "a").await.expect("put");
+    nodes[1].set_multi_value("who", "b").await.expect("put");
     nodes[0].join(&nodes[1].url()).await.expect("an address");
     for node in &nodes {
         until("both values", async || {
@@ -54,7 +54,7 @@ async fn concurrent_puts_are_kept_until_overwritten() {
         })
         .await;
     }
-    nodes[0].put("who", "both").await.expect("put");
+    nodes[0].set_multi_value("who", "both").await.expect("put");
     all_read(&nodes, "who", &json!(["both"])).await;
 }
 

@@ -268,7 +268,7 @@ async fn idle_watch_sends_the_requested_heartbeats() {
         check_problem(&invalid, 400, "invalid-query", "from 1000");
     }
     let client = Client::new(&node.url()).expect("a URL");
-    let mut stream = client.follow("watch?heartbeat_ms=1000", None).await.expect("a watch");
+    let mut stream = client.subscribe("watch?heartbeat_ms=1000", None).await.expect("a watch");
     assert_eq!(stream.next_as().await.expect("an event"), Some(Some(json!({}))));
 }
 

@@ -1,7 +1,7 @@
 //! Formats trace records as sentences and filters them.
 
 use crate::format::seconds;
-use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
+use rumormill_core::event::{DropReason, Event, TraceEvent, TraceRecord};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::{ChangeCause, Kind};
 use rumormill_core::{NodeId, Status};
@@ -231,10 +231,10 @@ pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line
         TraceEvent::Crashed => format!("{who} crashed"),
         TraceEvent::Lost { to, kind, fate, .. } => {
             let why = match fate {
-                Fate::Loss => "packet loss",
-                Fate::Cut => "partition",
-                Fate::Gone => "link closed",
-                Fate::Dropped => "dropped manually",
+                DropReason::Loss => "packet loss",
+                DropReason::Cut => "partition",
+                DropReason::Gone => "link closed",
+                DropReason::Dropped => "dropped manually",
             };
             format!("{who} → {to}: {kind} lost ({why})")
         }
@@ -427,7 +427,8 @@ mod tests {
         };
         let text = "n1 → n2: rumor, 1 write, 48 B, because this node forwards updates to the peer";
         check(TraceEvent::Node(sent), Topic::Message, text);
-        let lost = TraceEvent::Lost { to: id("n2"), number: 1, kind: MessageKind::Delta, fate: Fate::Cut };
+        let lost =
+            TraceEvent::Lost { to: id("n2"), number: 1, kind: MessageKind::Delta, fate: DropReason::Cut };
         assert_eq!(check(lost, Topic::Loss, "n1 → n2: delta lost (partition)").other, Some(id("n2")));
         let key = Key::new("color").expect("a valid key");
         let learned = Event::Changed { key, kind: Kind::Register, from: Some(id("n2")) };

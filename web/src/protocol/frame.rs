@@ -9,7 +9,7 @@ use crate::protocol::operation::TimedOperation;
 use crate::protocol::service::ServiceFrame;
 
 use crate::protocol::paths::{NodeFaults, Path};
-use rumormill_core::event::Fate;
+use rumormill_core::event::DropReason;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
 use serde::{Deserialize, Serialize};
 
@@ -297,7 +297,7 @@ pub struct MessageLine {
     /// The number of writes in the message, including superseded writes and those omitted from `carried_writes`.
     pub writes: u32,
     /// The drop reason, if the message was lost.
-    pub fate: Option<Fate>,
+    pub fate: Option<DropReason>,
 }
 
 /// A write in a message.

@@ -60,7 +60,7 @@ fn start() -> Run {
 
 fn is_finished(run: &Run) -> bool {
     let Some(write) = run.sim.latest() else { return false };
-    (0..NODES).all(|node| write.learned(node).is_some_and(|learned| run.sim.now() >= learned.at + REST))
+    (0..NODES).all(|node| write.delivery(node).is_some_and(|learned| run.sim.now() >= learned.at + REST))
 }
 
 fn play(player: &mut Player, moment: Moment) -> Scene {

@@ -2,7 +2,7 @@
 
 use crate::protocol::event_text::{self, Line, Topic};
 use crate::reserved::changes_reserved_key;
-use rumormill_core::event::Fate;
+use rumormill_core::event::DropReason;
 use rumormill_core::store::ChangeCause;
 use rumormill_core::{Status, TraceRecord};
 
@@ -49,11 +49,11 @@ pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
 }
 
 /// Returns a phrase that explains why a message was lost, to complete a sentence that starts "The message".
-pub(crate) fn lost_how(fate: Fate) -> &'static str {
+pub(crate) fn lost_how(fate: DropReason) -> &'static str {
     match fate {
-        Fate::Loss => "was lost to packet loss",
-        Fate::Cut => "was lost to the partition",
-        Fate::Gone => "was lost because the link had closed",
-        Fate::Dropped => "was dropped manually",
+        DropReason::Loss => "was lost to packet loss",
+        DropReason::Cut => "was lost to the partition",
+        DropReason::Gone => "was lost because the link had closed",
+        DropReason::Dropped => "was dropped manually",
     }
 }

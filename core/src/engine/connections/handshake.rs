@@ -14,7 +14,7 @@ use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::transport::flow::Flow;
 use crate::transport::links::{DialTarget, LinkState};
-use crate::wire::{self, Cause, CloseCode, Codec, Hello, Message, MessageKind, Refusal, SyncFlag};
+use crate::wire::{self, Cause, CloseCode, CloseReason, Codec, Hello, Message, MessageKind, SyncFlag};
 
 /// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
 /// few kilobytes.
@@ -69,7 +69,7 @@ impl<S: State> Engine<S> {
         id: LinkId,
         hello: Hello,
         bytes: usize,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let own = self.membership.own().clone();
         let target = self.links.get(id).and_then(|link| link.target.clone());
         self.check_intended_endpoints(target.as_ref(), &hello)?;
@@ -79,15 +79,15 @@ impl<S: State> Engine<S> {
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
         let is_outbound_only = features & wire::OUTBOUND_ONLY != 0;
         if is_outbound_only && address.is_some() {
-            return Err(Refusal::new(CloseCode::Malformed, "an outbound-only node has no address"));
+            return Err(CloseReason::new(CloseCode::Malformed, "an outbound-only node has no address"));
         }
         if let Some(name) = self.links.get(id).and_then(|link| link.browser_peer.as_ref()) {
             if address.is_some() || is_outbound_only || peer != *name {
                 let reason = alloc::format!("this browser client must use the name '{name}' and no address");
-                return Err(Refusal::new(CloseCode::NameTaken, reason));
+                return Err(CloseReason::new(CloseCode::NameTaken, reason));
             }
             if self.membership.list().member(&peer).is_some_and(|known| !known.is_light_client()) {
-                return Err(Refusal::new(CloseCode::NameTaken, "the name belongs to a node"));
+                return Err(CloseReason::new(CloseCode::NameTaken, "the name belongs to a node"));
             }
         }
         let mut greeting =
@@ -99,7 +99,7 @@ impl<S: State> Engine<S> {
                 Tags::from([(OUTBOUND_ONLY_TAG.into(), self.config.id.as_str().into())]).into();
         }
         if greeting.clock_lead_ms(self.now) > AHEAD_MAX {
-            return Err(Refusal::new(
+            return Err(CloseReason::new(
                 CloseCode::Malformed,
                 "the generation is too far in the future; check that node's clock",
             ));
@@ -114,7 +114,7 @@ impl<S: State> Engine<S> {
             self.membership.list().member(&peer).is_some_and(|known| known.generation > generation)
                 && self.links.incarnation(&peer).is_some_and(|linked| linked > incarnation);
         if is_replaced {
-            return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
+            return Err(CloseReason::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
         if let Some(DialTarget::Seed(address)) = &target
             && self.links.preferred(&peer).is_some()
@@ -166,8 +166,11 @@ impl<S: State> Engine<S> {
         if let Some(record) = self.membership.on_purged_member_hello(&greeting) {
             self.merge_member(record);
         }
-        let has_newer =
-            self.membership.list().member(&peer).is_some_and(|known| known.standing() > greeting.standing());
+        let has_newer = self
+            .membership
+            .list()
+            .member(&peer)
+            .is_some_and(|known| known.precedence() > greeting.precedence());
         if has_newer {
             self.outbox(&peer).member_records.insert(peer.clone(), Cause::Correction);
         }
@@ -190,7 +193,7 @@ impl<S: State> Engine<S> {
         let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
         if !dialed && !has_own_limit && self.links.node_link_count() > self.total_links_max() {
             self.send_member_sample(self.links.preferred(&peer).unwrap_or(id), &peer);
-            return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
+            return Err(CloseReason::new(CloseCode::Busy, "too many links; connect to other members"));
         }
         self.outboxes.schedule_flush(&peer);
         Ok(())
@@ -215,7 +218,7 @@ impl<S: State> Engine<S> {
         &mut self,
         target: Option<&DialTarget>,
         hello: &Hello,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let (answers, wanted) = match (target, &hello.to) {
             (Some(DialTarget::Peer(peer)), _) if *peer != hello.node => (&hello.node, peer),
             (_, Some(to)) if *to != self.config.id => (&self.config.id, to),
@@ -227,7 +230,7 @@ impl<S: State> Engine<S> {
         {
             self.links.on_address_reused(peer, member.address.clone());
         }
-        Err(Refusal::new(CloseCode::Misdirected, reason))
+        Err(CloseReason::new(CloseCode::Misdirected, reason))
     }
 
     /// Makes the peer this node's relay, if this node is a light client and has no connected relay.
@@ -256,7 +259,7 @@ impl<S: State> Engine<S> {
         for link in self.links.established_to(peer).to_vec() {
             let state = self.links.get(link).map(|link| &link.state);
             if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {
-                self.close(link, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
+                self.close(link, CloseReason::new(CloseCode::Superseded, "a newer link replaces this one"));
             }
         }
     }

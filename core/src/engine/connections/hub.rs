@@ -13,7 +13,7 @@ use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
 use crate::transport::flow::LARGE_BATCH_BYTES;
 use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, MessageKind, Refusal, SiteDetails};
+use crate::wire::{Cause, CloseCode, CloseReason, MessageKind, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -91,11 +91,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the number of connected outbound-only peers.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn outbound_peer_count(&self) -> u32 {
         self.links.outbound_only_link_count()
     }
 
     /// Returns the connected outbound-only peers, except those that run version 0.3.0 and do not describe themselves.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn outbound_peers(&self, now: Instant) -> impl Iterator<Item = OutboundPeer> {
         let connected = self.hub.sites.iter().filter(|(id, _)| self.links.is_outbound_only(id));
         connected.map(move |(id, site)| OutboundPeer {
@@ -130,10 +132,10 @@ impl<S: State> Engine<S> {
         &mut self,
         link: LinkId,
         peer: &NodeId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         // The peer dials only if it has no link, so an earlier one was lost without notice.
         for earlier in self.links.established_to(peer).to_vec() {
-            self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
+            self.close(earlier, CloseReason::new(CloseCode::Superseded, "a newer link replaces this one"));
         }
         self.hub.sites.retain(|id, _| self.links.preferred(id).is_some());
         self.outboxes.clear(peer);
@@ -149,7 +151,7 @@ impl<S: State> Engine<S> {
             "the hub has reached its limit of {} outbound-only peers",
             self.hub.outbound_only_peers_max
         );
-        Err(Refusal::new(CloseCode::Busy, reason))
+        Err(CloseReason::new(CloseCode::Busy, reason))
     }
 
     /// Starts the periodic check when the first outbound-only member appears.

@@ -12,7 +12,7 @@ use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, LinkState};
-use crate::wire::{self, Cause, CloseCode, Codec, MessageKind, Refusal};
+use crate::wire::{self, Cause, CloseCode, CloseReason, Codec, MessageKind};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -103,8 +103,10 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn on_link_up(&mut self, id: LinkId, codec: Codec, now: Instant) {
         if let LinkId::Accepted(_) = id {
             if self.is_outbound_only() {
-                let refusal =
-                    Refusal::new(CloseCode::Misdirected, "this node is outbound-only; join one of its hubs");
+                let refusal = CloseReason::new(
+                    CloseCode::Misdirected,
+                    "this node is outbound-only; join one of its hubs",
+                );
                 self.stats.count_closed(refusal.code);
                 return self.outputs.push_back(Output::Close { link: id, refusal });
             }
@@ -138,7 +140,7 @@ impl<S: State> Engine<S> {
         self.queue_notice(Notice::LinkIdReused { link });
         let reason =
             "the accepting node's driver gave two links the same ID; it must number them with a counter";
-        self.close(link, Refusal::new(CloseCode::Malformed, reason));
+        self.close(link, CloseReason::new(CloseCode::Malformed, reason));
     }
 
     /// Accepts a link from a browser client.
@@ -158,7 +160,7 @@ impl<S: State> Engine<S> {
 
     /// Closes an incoming link without adding it to the table.
     fn reject_link(&mut self, link: LinkId, reason: &'static str) {
-        let refusal = Refusal::new(CloseCode::Busy, reason);
+        let refusal = CloseReason::new(CloseCode::Busy, reason);
         self.stats.count_closed(refusal.code);
         self.outputs.push_back(Output::Close { link, refusal });
     }
@@ -332,7 +334,7 @@ impl<S: State> Engine<S> {
         let codec = link.codec;
         let outcome = match &link.state {
             LinkState::Dialing => {
-                Err(Refusal::new(CloseCode::Malformed, "received a frame before the link was up"))
+                Err(CloseReason::new(CloseCode::Malformed, "received a frame before the link was up"))
             }
             LinkState::Greeting => match wire::decode_hello(frame, codec, &self.config.cluster) {
                 Ok(hello) => self.on_hello(id, hello, frame.len()),
@@ -395,7 +397,8 @@ impl<S: State> Engine<S> {
     ) {
         let Some(link) = self.links.get(id) else { return };
         if link.is_stalled() {
-            return self.close(id, Refusal::new(CloseCode::Stalled, "the peer is not reading from the link"));
+            return self
+                .close(id, CloseReason::new(CloseCode::Stalled, "the peer is not reading from the link"));
         }
         let bytes = frame.len() as u32;
         self.links.on_queued(id, bytes);
@@ -407,7 +410,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Closes a link, and reports the reason to the peer and in an event.
-    pub(in crate::engine) fn close(&mut self, id: LinkId, refusal: Refusal) {
+    pub(in crate::engine) fn close(&mut self, id: LinkId, refusal: CloseReason) {
         let Some(link) = self.links.remove(id) else { return };
         let peer = link.peer_or_target().cloned();
         self.stats.count_closed(refusal.code);
@@ -430,7 +433,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn close_links_to_down_member(&mut self, peer: &NodeId) {
         for link in self.links.established_to(peer).to_vec() {
             self.probe_peers_after_link_break();
-            self.close(link, Refusal::new(CloseCode::Silent, "the peer is unresponsive"));
+            self.close(link, CloseReason::new(CloseCode::Silent, "the peer is unresponsive"));
         }
     }
 

@@ -20,7 +20,7 @@ use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, Link};
 use crate::transport::seeds::Seed;
-use crate::wire::{self, Cause, CloseCode, Extensions, Refusal, SiteDetails};
+use crate::wire::{self, Cause, CloseCode, CloseReason, Extensions, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -225,16 +225,16 @@ impl<S: State> Engine<S> {
         &mut self,
         peer: &Member,
         features: u64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let Some(uplinks) = &mut self.uplinks else { return Ok(()) };
         if features & wire::HUB == 0 {
             uplinks.members_without_hub_support.insert(peer.id.clone(), peer.generation);
             let reason =
                 alloc::format!("'{}' needs version 0.3 to be the hub of an outbound-only node", peer.id);
-            return Err(Refusal::new(CloseCode::Version, reason));
+            return Err(CloseReason::new(CloseCode::Version, reason));
         }
         if self.links.incarnation(&peer.id).is_some_and(|linked| linked >= peer.incarnation) {
-            return Err(Refusal::new(CloseCode::Idle, "the nodes are already linked"));
+            return Err(CloseReason::new(CloseCode::Idle, "the nodes are already linked"));
         }
         Ok(())
     }

@@ -147,10 +147,10 @@ impl<S: State> Engine<S> {
     fn merge_down_record(&mut self, update: &MemberUpdate, is_death_unconfirmed: bool) {
         let record = &update.member;
         let ours = self.membership.list().member(&record.id);
-        if !record.status.is_gone() || ours.is_some_and(|ours| !ours.status.is_gone()) {
+        if !record.status.is_inactive() || ours.is_some_and(|ours| !ours.status.is_inactive()) {
             return;
         }
-        let is_newer = ours.is_none_or(|ours| record.standing() > ours.standing());
+        let is_newer = ours.is_none_or(|ours| record.precedence() > ours.precedence());
         let inactive_for = Duration::from_secs(u64::from(update.gone_s));
         if self.membership.is_obsolete_record(record, inactive_for, &self.config.tuning, self.now) {
             return;

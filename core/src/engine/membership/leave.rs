@@ -14,13 +14,13 @@
 //! 2. `a` answers the `Survey` with a `Report`. This proves that `a` is alive now. Any other message might
 //!    have been in transit since before the leave.
 //! 3. `a` answers the `Summary` with a `Digest`, because the hashes differ. `c` sees that `k` is missing,
-//!    sends it in a `Delta`, and extends its deadline by [`HANDOVER_MAX`], up to the caller's limit.
-//!    [`Engine::left_behind`] is 1 at this point.
+//!    sends it in a `Delta`, and extends its deadline by [`HANDOFF_TIMEOUT`], up to the caller's limit.
+//!    [`Engine::unreplicated_keys`] is 1 at this point.
 //! 4. After `HANDOFF_RETRY`, `c` repeats both requests. The `Report` from `a` now has the same hash as the store
-//!    of `c`, so `c` announces `Left` and `left_behind` is 0.
+//!    of `c`, so `c` announces `Left` and `unreplicated_keys` is 0.
 //!
 //! If `a` fails instead, `c` tries other members. If none is left or the deadline passes, `c` leaves anyway
-//! and `left_behind` remains 1.
+//! and `unreplicated_keys` remains 1.
 
 use crate::engine::Engine;
 use crate::id::NodeId;
@@ -34,8 +34,7 @@ use crate::wire::{Cause, CloseCode};
 use alloc::vec::Vec;
 
 /// How long a leaving node waits for the handoff to make progress. Two rounds at the default interval.
-#[doc(alias = "handoff timeout")]
-pub const HANDOVER_MAX: Duration = Duration::from_secs(2);
+pub const HANDOFF_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a leaving node waits for its leave message to be written before it closes its links. Several
 /// round trips on any network.
@@ -114,7 +113,7 @@ impl<S: State> Engine<S> {
     ///
     /// [`Event::Stopped`](crate::Event::Stopped) reports completion.
     pub fn leave(&mut self, now: Instant) -> Result<(), LeaveError> {
-        self.leave_within(HANDOVER_MAX, now)
+        self.leave_within(HANDOFF_TIMEOUT, now)
     }
 
     /// Like [`leave`](Self::leave), but the handoff may take up to `limit` while it makes progress. The node
@@ -130,7 +129,7 @@ impl<S: State> Engine<S> {
         let notified = self.announce_own_status(Status::Leaving);
         self.lifecycle = Lifecycle::HandingOff(Handoff {
             hard_deadline: now + limit,
-            progress_deadline: now + HANDOVER_MAX,
+            progress_deadline: now + HANDOFF_TIMEOUT,
             retry_at: now + HANDOFF_RETRY,
             ..Handoff::default()
         });
@@ -146,8 +145,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
     /// leaving or has left. A copy on another leaving member does not count.
-    #[doc(alias = "unreplicated keys")]
-    pub fn left_behind(&self) -> u64 {
+    pub fn unreplicated_keys(&self) -> u64 {
         match self.lifecycle {
             Lifecycle::HandingOff(_) => {
                 let may_stay = |member: &Member| member.id != self.config.id && member.status != Status::Left;
@@ -255,7 +253,7 @@ impl<S: State> Engine<S> {
         !self.has_met_cluster()
             && self.seeds.unanswered().next().is_some()
             && self.first_sync.own_write_count > 0
-            && self.left_behind() > 0
+            && self.unreplicated_keys() > 0
     }
 
     /// Dials the seeds that the handoff waits for, regardless of their backoff, and extends the handoff.
@@ -264,7 +262,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let Lifecycle::HandingOff(handoff) = &mut self.lifecycle else { return };
-        handoff.progress_deadline = now + HANDOVER_MAX;
+        handoff.progress_deadline = now + HANDOFF_TIMEOUT;
         let seeds: Vec<_> = self.seeds.unanswered().cloned().collect();
         for address in seeds {
             self.dial(DialTarget::Seed(address), now);
@@ -308,7 +306,7 @@ impl<S: State> Engine<S> {
             && handoff.responsive_targets.contains(by)
             && can_accept_handoff
         {
-            handoff.progress_deadline = now + HANDOVER_MAX;
+            handoff.progress_deadline = now + HANDOFF_TIMEOUT;
             handoff.retry_at = now + HANDOFF_RETRY;
             self.handoff_target = Some(HandoffTarget { id: by.clone(), digest: theirs.clone() });
         }
@@ -331,7 +329,7 @@ impl<S: State> Engine<S> {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && receiving.iter().any(|peer| handoff.targets.contains(peer))
         {
-            handoff.progress_deadline = now + HANDOVER_MAX;
+            handoff.progress_deadline = now + HANDOFF_TIMEOUT;
         }
         match &mut self.lifecycle {
             Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.progress_deadline) => {
@@ -339,7 +337,8 @@ impl<S: State> Engine<S> {
             }
             Lifecycle::HandingOff(handoff) => {
                 // Frequent requests would only lengthen the queue of a congested link.
-                handoff.retry_at = now + if receiving.is_empty() { HANDOFF_RETRY } else { HANDOVER_MAX / 2 };
+                handoff.retry_at =
+                    now + if receiving.is_empty() { HANDOFF_RETRY } else { HANDOFF_TIMEOUT / 2 };
                 let targets = handoff.targets.clone();
                 targets.iter().for_each(|peer| self.request_handoff(peer));
             }
@@ -349,7 +348,7 @@ impl<S: State> Engine<S> {
     }
 
     fn finish_handoff(&mut self, is_complete: bool, now: Instant) {
-        self.unreplicated_key_count = if is_complete { 0 } else { self.left_behind() };
+        self.unreplicated_key_count = if is_complete { 0 } else { self.unreplicated_keys() };
         self.lifecycle = Lifecycle::Announcing { until: now + LEAVE_GRACE };
         self.announce_own_status(Status::Left);
     }

@@ -10,7 +10,7 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, HUB, JOINS, MemberUpdate, Refusal};
+use crate::wire::{Cause, CloseCode, CloseReason, HUB, JOINS, MemberUpdate};
 
 /// How long a removed member stays in the list as `Left`, so that the removal reaches all nodes. Gossip
 /// normally takes seconds.
@@ -102,7 +102,9 @@ impl<S: State> Engine<S> {
         self.emit_instance_changes(before, &after);
         // A record that only adds a confirmation of a suspicion is not forwarded. Only the suspecting members
         // need it, and they are notified directly.
-        before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
+        before.is_none_or(|before| {
+            before.precedence() != after.precedence() || before.metadata != after.metadata
+        })
     }
 
     fn on_member_status_changed(&mut self, id: &NodeId, status: Status) {
@@ -141,7 +143,7 @@ impl<S: State> Engine<S> {
         if self.may_be_assumed_leave(update, from) {
             // If an unknown member has failed, the exchange of `Down` records reports that.
             let ours = self.membership.list().member(&update.member.id)?;
-            if ours.standing() >= update.member.standing() {
+            if ours.precedence() >= update.member.precedence() {
                 return None;
             }
             let mut failure = update.clone();
@@ -150,21 +152,22 @@ impl<S: State> Engine<S> {
         }
         let member = &update.member;
         let id = member.id.clone();
-        let is_gone = member.status.is_gone();
-        if is_gone {
+        let is_inactive = member.status.is_inactive();
+        if is_inactive {
             match self.membership.assess_death_report(member, from, self.now) {
                 DeathReportVerdict::Believe => {}
                 DeathReportVerdict::Check => return self.verify_death(member, from).then_some(id),
                 DeathReportVerdict::Ignore => return None,
             }
         }
-        let knows_better =
-            |ours: &Member| is_gone && ours.status == Status::Left && ours.standing() > member.standing();
+        let knows_better = |ours: &Member| {
+            is_inactive && ours.status == Status::Left && ours.precedence() > member.precedence()
+        };
         let ours = self.membership.list().member(&id);
         let corrects = ours.is_some_and(knows_better);
         let inactive_for = Duration::from_secs(u64::from(update.gone_s));
         // Most records of active members are already known.
-        if !is_gone && ours == Some(member) {
+        if !is_inactive && ours == Some(member) {
             return None;
         }
         self.challenge_outdated_report(member, from);
@@ -294,16 +297,19 @@ impl<S: State> Engine<S> {
 
     /// Handles a handshake with this node's own name, from this node itself or from another live node.
     /// Returns the reason for closing the link.
-    pub(in crate::engine) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> Refusal {
+    pub(in crate::engine) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> CloseReason {
         let own = self.membership.own().clone();
         if greeting.generation == own.generation && greeting.address == own.address {
             if own.status == Status::Joining && self.seeds.are_all_self() {
                 self.merge_and_broadcast_member(Member { status: Status::Alive, ..own }, None);
             }
-            return Refusal::new(CloseCode::Myself, "a node dialled itself");
+            return CloseReason::new(CloseCode::Myself, "a node dialled itself");
         }
         if self.lifecycle != Lifecycle::Running {
-            return Refusal::new(CloseCode::GoingAway, "this node is leaving; its name will be free soon");
+            return CloseReason::new(
+                CloseCode::GoingAway,
+                "this node is leaving; its name will be free soon",
+            );
         }
         let Member { incarnation, generation, address, .. } = greeting;
         // An admitted member keeps its name against a joining node. A node of version 0.1.0 does not report
@@ -319,7 +325,7 @@ impl<S: State> Engine<S> {
             self.emit(Event::NameTaken { incarnation, address, kept: true });
         }
         let reason = alloc::format!("the name '{}' is taken; start this node with another --name", own.id);
-        Refusal::new(CloseCode::NameTaken, reason)
+        CloseReason::new(CloseCode::NameTaken, reason)
     }
 
     pub(in crate::engine) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {

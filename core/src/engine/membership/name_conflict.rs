@@ -12,7 +12,7 @@ use crate::membership::member::{Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::Instant;
-use crate::wire::{self, Cause, CloseCode, Hello, Message, Refusal};
+use crate::wire::{self, Cause, CloseCode, CloseReason, Hello, Message};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -87,7 +87,7 @@ impl<S: State> Engine<S> {
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
             self.send_message(claimant.link, name, OutgoingMessage::new(holder, Cause::Greeting));
             let reason = alloc::format!("the name '{name}' is taken; start this node with another --name");
-            self.close(claimant.link, Refusal::new(CloseCode::NameTaken, reason));
+            self.close(claimant.link, CloseReason::new(CloseCode::NameTaken, reason));
         }
     }
 

@@ -10,7 +10,7 @@ use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::wire::{
-    self, Cause, CloseCode, Codec, Extended, Extensions, Frame, MessageKind, PATCHED_BYTES_MAX, Refusal,
+    self, Cause, CloseCode, CloseReason, Codec, Extended, Extensions, Frame, MessageKind, PATCHED_BYTES_MAX,
 };
 use bytes::Bytes;
 
@@ -41,7 +41,7 @@ impl<S: State> Engine<S> {
         id: LinkId,
         peer: &NodeId,
         frame: &[u8],
-    ) -> Result<Decoded<S>, Refusal> {
+    ) -> Result<Decoded<S>, CloseReason> {
         let Some(link) = self.links.get_mut(id) else { return Ok(None) };
         let decoded: Decoded<S> = match wire::decode_with_extensions(frame, link.codec) {
             Ok(decoded) => decoded,
@@ -71,7 +71,7 @@ impl<S: State> Engine<S> {
         };
         let digest: Decoded<S> = wire::decode_with_extensions(&digest, Codec::Postcard)?;
         if digest.as_ref().is_none_or(|(frame, _)| frame.message.kind() != MessageKind::Digest) {
-            return Err(Refusal::new(CloseCode::Malformed, "a patch does not contain a digest"));
+            return Err(CloseReason::new(CloseCode::Malformed, "a patch does not contain a digest"));
         }
         Ok(digest)
     }

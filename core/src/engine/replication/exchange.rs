@@ -18,7 +18,7 @@ use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
-    Cause, CloseCode, Compare, ESTIMATES, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal,
+    Cause, CloseCode, CloseReason, Compare, ESTIMATES, Extensions, Frame, MemberUpdate, Message, MessageKind,
     SyncFlag,
 };
 use alloc::vec::Vec;
@@ -49,7 +49,7 @@ impl<S: State> Engine<S> {
         (frame, extensions): (Frame<S::Digest, S::Delta>, Extensions),
         bytes: usize,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let number = frame.number;
         let kind = frame.message.kind();
         // Member records do not show that the peer has admitted this node. A peer also sends them before it
@@ -108,7 +108,7 @@ impl<S: State> Engine<S> {
         message: MessageOf<S>,
         extensions: &Extensions,
         now: Instant,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, CloseReason> {
         let until = extensions.forwarding_range_end.as_ref();
         let flag = extensions.first_sync_flag;
         match message {
@@ -346,7 +346,7 @@ impl<S: State> Engine<S> {
         theirs: Option<S::Digest>,
         extensions: &Extensions,
         now: Instant,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, CloseReason> {
         if let Some(delta) = &delta {
             let reports_confidence = self.links.supports(from, ESTIMATES);
             let response = self.state.on_expiry_response(from, delta, reports_confidence, now);
@@ -402,7 +402,7 @@ impl<S: State> Engine<S> {
         from: &NodeId,
         extensions: &Extensions,
         now: Instant,
-    ) -> Result<Merged<S::Delta>, Refusal> {
+    ) -> Result<Merged<S::Delta>, CloseReason> {
         if self.first_sync.is_finished() {
             return self.merge(delta, from, now);
         }
@@ -422,7 +422,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges a delta, and reports writes whose timestamps are too far in the future.
-    fn merge(&mut self, delta: S::Delta, from: &NodeId, now: Instant) -> Result<Merged<S::Delta>, Refusal> {
+    fn merge(
+        &mut self,
+        delta: S::Delta,
+        from: &NodeId,
+        now: Instant,
+    ) -> Result<Merged<S::Delta>, CloseReason> {
         let writer = || {
             let generation = self.membership.list().member(from).map(|member| member.generation);
             Writer { node: from.clone(), generation: generation.unwrap_or_default() }
@@ -502,6 +507,6 @@ impl<S: State> Engine<S> {
     }
 }
 
-fn invalid_delta_refusal(invalid: InvalidDelta) -> Refusal {
-    Refusal::new(CloseCode::Malformed, invalid.0)
+fn invalid_delta_refusal(invalid: InvalidDelta) -> CloseReason {
+    CloseReason::new(CloseCode::Malformed, invalid.0)
 }

@@ -24,7 +24,7 @@ fn restart(store: &mut Store, wall_clock: Instant, now: Instant) {
     *store = Store::decode(&store.encode(), store.writer().clone(), store.limits).expect("the store decodes");
     store.set_wall_clock(wall_clock, now);
     store.protect_from_early_expiry("revoked", YEAR, now);
-    store.doubt_ends(now);
+    store.defer_expiry(now);
 }
 
 /// Sends all queries that are due to `peer`. Returns their number.
@@ -172,7 +172,7 @@ fn random_clocks_neither_lose_nor_revive_values() {
 fn write_random_kind(store: &mut Store, key: &Key, ttl: Duration, rng: &mut Rng, now: Instant) {
     let written = match rng.below(4) {
         0 => store.set(key, number(1), Some(ttl), now).map(drop),
-        1 => store.put(key, number(1), Some(ttl), now).map(drop),
+        1 => store.set_multi_value(key, number(1), Some(ttl), now).map(drop),
         2 => store.add(key, &number(1), Some(ttl), now).map(drop),
         _ => store.increment(key, 1, Some(ttl), now).map(drop),
     };

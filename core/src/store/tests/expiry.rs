@@ -37,7 +37,7 @@ fn clock_skew_does_not_affect_ttl() {
         let mut a = store("a");
         let mut b = store("b");
         let mut c = store("c");
-        let written = a.put(&key("m"), number(1), Some(TTL), writer).expect("unused key");
+        let written = a.set_multi_value(&key("m"), number(1), Some(TTL), writer).expect("unused key");
         let passed_on = b.merge(written.news.expect("an update").delta, None, relay).expect("a valid delta");
         deliver(&passed_on, &mut c, start);
         assert_eq!(a.deadline(), Some(writer + TTL));
@@ -122,7 +122,7 @@ fn value_expired_and_purged_on_peer_acts_as_delete() {
     for at in [100, 200] {
         ahead.expire(second(at));
     }
-    assert_eq!(ahead.deletes(), 0);
+    assert_eq!(ahead.tombstone_count(), 0);
     // `ahead` has purged the key, so its new write does not supersede the old value that `late` still has.
     deliver(&ahead.set(&k, number(3), None, second(200)).expect("unused key"), &mut late, second(1));
     repair(&mut a, &mut ahead, second(1));

@@ -6,7 +6,7 @@ use crate::state::State;
 use crate::state::hlc::Hlc;
 use crate::store::context::SeenSequences;
 use crate::store::delta::{Delta, Rumor};
-use crate::store::entry_key::Place;
+use crate::store::entry_key::EntryKey;
 use crate::store::repair_items::{BatchEntry, BatchWrite, WriterContext};
 use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use proptest::prelude::*;
 
-fn forged(place: Place, dot: Dot, content: Content) -> Delta {
+fn forged(entry_key: EntryKey, dot: Dot, content: Content) -> Delta {
     let sent = WireWrite {
         dot,
         stamp: Hlc::default(),
@@ -24,7 +24,7 @@ fn forged(place: Place, dot: Dot, content: Content) -> Delta {
         confidence: Default::default(),
     };
     let rumor = Rumor {
-        entry_key: place,
+        entry_key,
         writes: vec![sent],
         superseded_skippable: Vec::new(),
         superseded_prerequisites: Vec::new(),
@@ -62,14 +62,14 @@ fn exercise(store: &mut Store) {
 #[test]
 fn invalid_delta_is_rejected_without_changes() {
     let mut store = store("b");
-    let place = |kind| Place::new(&key("k"), kind, "");
+    let entry_key = |kind| EntryKey::new(&key("k"), kind, "");
     let dot = |writer, sequence| Dot { writer, sequence };
     for delta in [
-        forged(place(Kind::Register), dot(1, 1), value(1)),
-        forged(place(Kind::Register), dot(0, 0), value(1)),
-        forged(place(Kind::Register), dot(0, u32::MAX), value(1)),
-        forged(place(Kind::Counter), dot(0, 1), value(1)),
-        forged(place(Kind::Set), dot(0, 1), Content::Total { start: 1, total: 1 }),
+        forged(entry_key(Kind::Register), dot(1, 1), value(1)),
+        forged(entry_key(Kind::Register), dot(0, 0), value(1)),
+        forged(entry_key(Kind::Register), dot(0, u32::MAX), value(1)),
+        forged(entry_key(Kind::Counter), dot(0, 1), value(1)),
+        forged(entry_key(Kind::Set), dot(0, 1), Content::Total { start: 1, total: 1 }),
     ] {
         assert!(store.merge(delta.clone(), None, second(1)).is_err(), "{delta:?}");
     }
@@ -84,7 +84,7 @@ fn forged_own_write_does_not_block_local_writes() {
     let mut a = store("a");
     a.increment(&key("c"), 5, None, second(1)).expect("unused key");
     let last = Dot { writer: 0, sequence: SEQUENCE_MAX };
-    a.merge(forged(Place::new(&key("x"), Kind::Register, ""), last, value(1)), None, second(1))
+    a.merge(forged(EntryKey::new(&key("x"), Kind::Register, ""), last, value(1)), None, second(1))
         .expect("well-formed");
     assert_eq!(a.increment(&key("c"), 2, None, second(1)).expect("a counter").0, 7);
     assert_ne!(a.writer(), &writer("a", 1));
@@ -95,8 +95,10 @@ fn forged_own_write_does_not_block_local_writes() {
 fn duplicate_dot_keeps_store_consistent() {
     let mut a = store("b");
     let dot = Dot { writer: 0, sequence: 1 };
-    let mut twice = forged(Place::new(&key("k"), Kind::Register, ""), dot, value(1));
-    twice.rumors.push(forged(Place::new(&key("other"), Kind::Register, ""), dot, value(2)).rumors.remove(0));
+    let mut twice = forged(EntryKey::new(&key("k"), Kind::Register, ""), dot, value(1));
+    twice
+        .rumors
+        .push(forged(EntryKey::new(&key("other"), Kind::Register, ""), dot, value(2)).rumors.remove(0));
     a.merge(twice, None, second(1)).expect("well-formed");
     assert_eq!(a.len(), 1, "the second write is ignored");
     exercise(&mut a);
@@ -104,7 +106,7 @@ fn duplicate_dot_keeps_store_consistent() {
 
 /// Returns a write to the register `name` that expires after `seconds`. All returned writes have the same
 /// write ID, which no correct node would produce.
-fn short(name: &str, seconds: u64) -> (Place, WireWrite) {
+fn short(name: &str, seconds: u64) -> (EntryKey, WireWrite) {
     let stamp = Hlc::default();
     let left = Some(Duration::from_secs(seconds));
     let sent = WireWrite {
@@ -114,11 +116,11 @@ fn short(name: &str, seconds: u64) -> (Place, WireWrite) {
         content: value(1),
         confidence: Default::default(),
     };
-    (Place::new(&key(name), Kind::Register, ""), sent)
+    (EntryKey::new(&key(name), Kind::Register, ""), sent)
 }
 
 /// Merges a forged repair batch that contains `writes` as writes of node `m`.
-fn take_page(store: &mut Store, writes: &[(Place, WireWrite)]) {
+fn take_page(store: &mut Store, writes: &[(EntryKey, WireWrite)]) {
     let mut delta = answer(&super::store("b"), &store.create_sync_request(None));
     let m = delta.writers.len() as u32;
     delta.writers.push(writer("m", 1));
@@ -126,17 +128,17 @@ fn take_page(store: &mut Store, writes: &[(Place, WireWrite)]) {
     let mut seen = SeenSequences::default();
     seen.add_one(1);
     page.sender_context.push(WriterContext { writer_index: m, seen, tombstones_purged_up_to: 0 });
-    for (place, sent) in writes {
+    for (entry_key, sent) in writes {
         let sent = WireWrite { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
         let writes = vec![BatchWrite::Missed(sent.clone()), BatchWrite::Missed(sent)];
-        page.entries.push(BatchEntry { entry_key: place.clone(), writes });
+        page.entries.push(BatchEntry { entry_key: entry_key.clone(), writes });
     }
     store.merge(delta, None, second(1)).expect("well-formed");
     assert_sound(store);
 }
 
-fn take_rumor(store: &mut Store, (place, sent): (Place, WireWrite)) {
-    let mut delta = forged(place, sent.dot, sent.content.clone());
+fn take_rumor(store: &mut Store, (entry_key, sent): (EntryKey, WireWrite)) {
+    let mut delta = forged(entry_key, sent.dot, sent.content.clone());
     delta.writers = vec![writer("m", 1)];
     delta.rumors[0].writes = vec![sent.clone(), sent];
     store.merge(delta, None, second(1)).expect("well-formed");
@@ -179,7 +181,7 @@ fn saved_store_with_duplicate_dot_loads() {
     let mut x = store("x");
     take_rumor(&mut x, short("a", 1));
     let mut disk = x.save();
-    let twin = Place::new(&key("b"), Kind::Register, "");
+    let twin = EntryKey::new(&key("b"), Kind::Register, "");
     let of_a = disk.last().cloned().expect("the record of the only entry");
     disk.push(Saved { key: [&of_a.key[..1], twin.as_str().as_bytes()].concat(), ..of_a });
     let both = disk.clone();
@@ -226,8 +228,8 @@ proptest! {
         a.delete(&key("k1"), second(1));
         a.delete(&key("c1"), second(1));
         let mut b = store("b");
-        let question = b.create_sync_request(None);
-        let mut bytes = postcard::to_allocvec(&answer(&a, &question)).expect("encoding to memory does not fail");
+        let request = b.create_sync_request(None);
+        let mut bytes = postcard::to_allocvec(&answer(&a, &request)).expect("encoding to memory does not fail");
         let saved = a.encode();
         for (at, value) in flips {
             let at = usize::from(at) % bytes.len();
@@ -257,11 +259,11 @@ fn context_with_unsorted_ranges_is_rejected() {
 #[test]
 fn overly_fragmented_context_is_rejected() {
     let mut a = store("a");
-    let mut take = |runs: u32, places: u32| {
-        let from = (0..places).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
+    let mut take = |runs: u32, entry_keys: u32| {
+        let from = (0..entry_keys).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
         let seen = postcard::to_allocvec(&(vec![(2, 0); runs as usize], from)).expect("it encodes");
-        let question = a.create_sync_request(None);
-        let mut delta = answer(&store("b"), &question);
+        let request = a.create_sync_request(None);
+        let mut delta = answer(&store("b"), &request);
         delta.writers.push(writer("x", 1));
         let context = &mut delta.repair_batch.as_mut().expect("the response has a batch").sender_context;
         let seen = postcard::from_bytes(&seen).expect("in order");

@@ -21,7 +21,7 @@ fn operations_on_the_wrong_kind_change_nothing() {
     let before = store.version();
     let wrong = WriteError::WrongKind { key: visits.clone(), existing: Kind::Counter };
     assert_eq!(store.set(&visits, number(1), None, NOW).err(), Some(wrong.clone()));
-    assert_eq!(store.put(&visits, number(1), None, NOW).err(), Some(wrong.clone()));
+    assert_eq!(store.set_multi_value(&visits, number(1), None, NOW).err(), Some(wrong.clone()));
     assert_eq!(store.add(&visits, &number(1), None, NOW).err(), Some(wrong.clone()));
     assert_eq!(store.remove(&visits, &number(1), NOW).err(), Some(wrong));
     assert!(store.increment(&visits, i64::MAX, None, NOW).is_err(), "would overflow");
@@ -50,14 +50,14 @@ fn multi_value_conflict_remains_until_superseded() {
     let mut a = store("a");
     let mut b = store("b");
     let k = key("k");
-    a.put(&k, number(1), None, NOW).expect("unused key");
-    b.put(&k, number(2), None, NOW).expect("unused key");
+    a.set_multi_value(&k, number(1), None, NOW).expect("unused key");
+    b.set_multi_value(&k, number(2), None, NOW).expect("unused key");
     let mut both = merged(&a, &b);
     assert_eq!(both.values(&k), [&number(1), &number(2)]);
-    both.put(&k, number(3), None, NOW).expect("the same kind");
+    both.set_multi_value(&k, number(3), None, NOW).expect("the same kind");
     assert_eq!(merged(&merged(&b, &both), &a).values(&k), [&number(3)]);
     // `b` has not seen the write that resolved the conflict, so its next write creates a new conflict.
-    b.put(&k, number(4), None, NOW).expect("the same kind");
+    b.set_multi_value(&k, number(4), None, NOW).expect("the same kind");
     assert_eq!(merged(&both, &b).values(&k).len(), 2);
 }
 

@@ -18,7 +18,7 @@ mod size;
 
 use super::write::{Content, Dot, NEVER, Write};
 use super::{
-    Delta, Key, Kind, Limits, Merged, Place, Question, Saved, SetOrCounterTotals, Store, Value, read,
+    Delta, EntryKey, Key, Kind, Limits, Merged, Saved, SetOrCounterTotals, Store, SyncRequest, Value, read,
 };
 use crate::hash::part;
 use crate::id::{Generation, NodeId, Writer};
@@ -67,8 +67,8 @@ fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
     let mut sizes = vec![];
     let mut theirs = from.create_sync_request(None);
     loop {
-        let question = to.create_sync_request(Some(&theirs));
-        let (bytes, page) = travel(&answer(from, &question));
+        let request = to.create_sync_request(Some(&theirs));
+        let (bytes, page) = travel(&answer(from, &request));
         sizes.push(bytes);
         if to.merge(page, None, now).expect("a valid delta").more.is_none() {
             return sizes;
@@ -77,8 +77,8 @@ fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
     }
 }
 
-fn answer(store: &Store, question: &Question) -> Delta {
-    store.delta(question, store.now).expect("the request is unambiguous").delta
+fn answer(store: &Store, request: &SyncRequest) -> Delta {
+    store.delta(request, store.now).expect("the request is unambiguous").delta
 }
 
 /// Returns the contents of a disk after `records` have been applied in order.
@@ -100,9 +100,11 @@ fn readings(store: &Store) -> Vec<(Key, String)> {
 /// Asserts the store's invariants. The numbers refer to the list in the `store` module documentation.
 #[track_caller]
 fn assert_sound(store: &Store) {
-    let writes =
-        || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |write| (place, write)));
-    let standing: BTreeMap<Dot, &Place> = writes().map(|(place, write)| (write.dot, place)).collect();
+    let writes = || {
+        store.entries.iter().flat_map(|(entry_key, entry)| entry.iter().map(move |write| (entry_key, write)))
+    };
+    let standing: BTreeMap<Dot, &EntryKey> =
+        writes().map(|(entry_key, write)| (write.dot, entry_key)).collect();
     assert_eq!(standing.len(), writes().count(), "1: each write is stored exactly once");
     let all = Dot { writer: 0, sequence: 0 }..=Dot { writer: u32::MAX, sequence: u32::MAX };
     assert!(store.entries.entry_keys_of(all).eq(standing), "2: index of stored writes");
@@ -118,8 +120,8 @@ fn assert_sound(store: &Store) {
         "3: expiry index"
     );
     let estimated: BTreeSet<Dot> = store.estimates.after(None).map(|(_, dot)| *dot).collect();
-    for (place, dot) in store.estimates.after(None) {
-        assert_eq!(store.entries.entry_key_of(*dot), Some(place), "3: each estimate is stored");
+    for (entry_key, dot) in store.estimates.after(None) {
+        assert_eq!(store.entries.entry_key_of(*dot), Some(entry_key), "3: each estimate is stored");
     }
     let (estimated, certain): (BTreeSet<_>, BTreeSet<_>) = ending(|write| write.content == Content::Deleted)
         .into_iter()
@@ -127,19 +129,19 @@ fn assert_sound(store: &Store) {
     assert_eq!(*store.tombstones, certain, "3: tombstone index");
     assert_eq!(store.estimates.tombstones, estimated, "3: estimated tombstone index");
     assert_eq!(*store.counter_tombstones, ending(is_taken), "3: counter tombstone index");
-    let is_seen = |(place, write): (&Place, &Write)| {
-        store.context.contains(write.dot, place) || store.unconfirmed.contains(write.dot)
+    let is_seen = |(entry_key, write): (&EntryKey, &Write)| {
+        store.context.contains(write.dot, entry_key) || store.unconfirmed.contains(write.dot)
     };
     assert_eq!(writes().find(|write| !is_seen(*write)), None, "4: each stored write is seen or unconfirmed");
     let mut len = 0;
     let mut groups = BTreeMap::<&str, (u32, i128)>::new();
-    for (place, entry) in store.entries.iter() {
+    for (entry_key, entry) in store.entries.iter() {
         assert!(!entry.is_empty(), "5: no entry is empty");
-        let read = read::visible_value(place.kind(), entry, &store.context);
-        if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
+        let read = read::visible_value(entry_key.kind(), entry, &store.context);
+        if matches!(entry_key.kind(), Kind::Register | Kind::MultiValue) {
             len += usize::from(read.is_visible);
         } else if read.is_visible {
-            let (parts, sum) = groups.entry(place.key_and_kind_prefix()).or_default();
+            let (parts, sum) = groups.entry(entry_key.key_and_kind_prefix()).or_default();
             *parts += 1;
             *sum += i128::from(read.counter_contribution);
         }
@@ -152,11 +154,14 @@ fn assert_sound(store: &Store) {
     assert!(kept.eq(groups.iter().map(|(group, read)| (*group, *read))), "5: set and counter aggregates");
     assert_eq!(store.len(), len + groups.len(), "5: number of values");
     let values = || writes().filter(|(_, write)| !write.content.is_delete());
-    let bytes =
-        values().map(|(place, write)| place.as_str().len() + write.content.value_size_bytes()).sum::<usize>();
+    let bytes = values()
+        .map(|(entry_key, write)| entry_key.as_str().len() + write.content.value_size_bytes())
+        .sum::<usize>();
     assert_eq!(store.bytes(), bytes, "5: size of values");
     let lasting = values().filter(|(_, write)| write.expires_at == NEVER);
-    let hash = |(place, write): (&Place, &Write)| part(place.as_str(), &[store.context.hash_dot(write.dot)]);
+    let hash = |(entry_key, write): (&EntryKey, &Write)| {
+        part(entry_key.as_str(), &[store.context.hash_dot(write.dot)])
+    };
     assert_eq!(
         store.permanent_values_hash.0,
         lasting.map(hash).fold(0, |all, one| all ^ one),

@@ -15,8 +15,8 @@ use crate::id::{Generation, NodeId, Writer};
 use crate::rng::Rng;
 use crate::state::State;
 use crate::state::key::{Key, Kind};
-use crate::store::delta::{Delta, Question, Rumor};
-use crate::store::entry_key::Place;
+use crate::store::delta::{Delta, Rumor, SyncRequest};
+use crate::store::entry_key::EntryKey;
 use crate::store::value::Value;
 use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Limits, Merged, Saved, Store, counter};
@@ -31,7 +31,7 @@ type Name = (Writer, u32);
 
 /// The model's record of one write.
 struct ModelWrite {
-    place: Place,
+    entry_key: EntryKey,
     name: Name,
     /// The written content, or `None` for a delete.
     value: Option<Content>,
@@ -52,7 +52,7 @@ struct Envelope {
 
 enum Message {
     Rumor(Delta),
-    Question(Question),
+    SyncRequest(SyncRequest),
     Page(Delta),
 }
 
@@ -90,8 +90,8 @@ fn name(store: &Store, dot: Dot) -> Name {
     (store.context.writer(dot.writer).clone(), dot.sequence)
 }
 
-fn has_seen(store: &Store, (writer, sequence): &Name, place: &Place) -> bool {
-    store.has_seen(writer, *sequence, place)
+fn has_seen(store: &Store, (writer, sequence): &Name, entry_key: &EntryKey) -> bool {
+    store.has_seen(writer, *sequence, entry_key)
 }
 
 impl Attack {
@@ -178,10 +178,12 @@ impl Attack {
         let key = Key::new(&format!("{key}{kind:?}")).expect("a valid key");
         let element = Value::text(&format!("{}", number % 2)).expect("short");
         let store = &mut self.stores[node];
-        let standing = |store: &Store| -> BTreeMap<Place, Vec<Name>> {
-            let entries = store.entries.iter().filter(|(place, _)| place.key() == key.as_str());
+        let standing = |store: &Store| -> BTreeMap<EntryKey, Vec<Name>> {
+            let entries = store.entries.iter().filter(|(entry_key, _)| entry_key.key() == key.as_str());
             entries
-                .map(|(place, entry)| (place.clone(), entry.iter().map(|w| name(store, w.dot)).collect()))
+                .map(|(entry_key, entry)| {
+                    (entry_key.clone(), entry.iter().map(|w| name(store, w.dot)).collect())
+                })
                 .collect()
         };
         let mut before = standing(store);
@@ -189,13 +191,15 @@ impl Attack {
         let merged = match (kind, is_delete) {
             _ if is_conflict => {
                 let other = Value::text("beside").expect("short");
-                store.put_all(&key, Vec::from([element, other]), self.now).expect("the right kind")
+                store
+                    .set_concurrent_values(&key, Vec::from([element, other]), self.now)
+                    .expect("the right kind")
             }
             (Kind::Set, true) => store.remove(&key, &element, self.now).expect("the right kind").1,
             (_, true) => store.delete(&key, self.now).1,
             (Kind::Set, _) => store.add(&key, &element, ttl, self.now).expect("the right kind").1,
             (Kind::Counter, _) => store.increment(&key, number, None, self.now).expect("the right kind").1,
-            _ => store.put(&key, element, ttl, self.now).expect("the right kind"),
+            _ => store.set_multi_value(&key, element, ttl, self.now).expect("the right kind"),
         };
         let rumors = merged.news.iter().flat_map(|news| &news.delta.rumors).cloned().collect::<Vec<Rumor>>();
         for Rumor { entry_key, writes, .. } in rumors {
@@ -203,8 +207,9 @@ impl Attack {
                 panic!("a local rumor has exactly one write")
             };
             let replaced = before.remove(&entry_key).unwrap_or_default();
-            let seen =
-                |wrote: &&ModelWrite| wrote.place == entry_key && has_seen(store, &wrote.name, &entry_key);
+            let seen = |wrote: &&ModelWrite| {
+                wrote.entry_key == entry_key && has_seen(store, &wrote.name, &entry_key)
+            };
             let seen: Vec<&ModelWrite> = self.written.iter().filter(seen).collect();
             let counts = |wrote: &&ModelWrite| {
                 let mut deletes = seen.iter().filter(|wrote| wrote.value.is_none());
@@ -218,7 +223,7 @@ impl Attack {
                 has_ttl: ttl.is_some() && !is_delete && !is_conflict && kind != Kind::Counter,
                 by: number,
                 past,
-                place: entry_key,
+                entry_key,
             });
         }
         if self.stores[node].may_tell() {
@@ -242,13 +247,13 @@ impl Attack {
             let before = core::mem::replace(write_count, store.version().writes);
             assert!(before <= *write_count, "n{node} counted {before} writes, and now {write_count}");
         }
-        let places: BTreeSet<&Place> = self.written.iter().map(|wrote| &wrote.place).collect();
+        let entry_keys: BTreeSet<&EntryKey> = self.written.iter().map(|wrote| &wrote.entry_key).collect();
         for (node, store) in self.stores.iter().enumerate() {
-            for place in &places {
-                let at_place = self.written.iter().filter(|wrote| wrote.place == **place);
+            for entry_key in &entry_keys {
+                let at_entry_key = self.written.iter().filter(|wrote| wrote.entry_key == **entry_key);
                 let seen: Vec<&ModelWrite> =
-                    at_place.filter(|wrote| has_seen(store, &wrote.name, place)).collect();
-                if place.kind() == Kind::Counter {
+                    at_entry_key.filter(|wrote| has_seen(store, &wrote.name, entry_key)).collect();
+                if entry_key.kind() == Kind::Counter {
                     if !is_settled && !self.are_counters_exact() {
                         continue;
                     }
@@ -259,14 +264,14 @@ impl Attack {
                             && !deletes.iter().any(|delete| delete.past.contains(&wrote.name))
                     };
                     let expected: i64 = seen.iter().filter(counts).map(|wrote| wrote.by).sum();
-                    let read = counter::counter_subtotal(store.entry(place)).unwrap_or(0);
+                    let read = counter::counter_subtotal(store.entry(entry_key)).unwrap_or(0);
                     if read != expected && env::var("ATTACK").is_ok() {
                         for w in &seen {
                             std::eprintln!("{:?} {:?} by {} past {:?}", w.name, w.value, w.by, w.past);
                         }
-                        std::eprintln!("{:?}", store.entry(place));
+                        std::eprintln!("{:?}", store.entry(entry_key));
                     }
-                    assert_eq!(read, expected, "counter of n{node} at {place:?}");
+                    assert_eq!(read, expected, "counter of n{node} at {entry_key:?}");
                     continue;
                 }
                 let replaced: BTreeSet<&Name> = seen.iter().flat_map(|wrote| &wrote.replaced).collect();
@@ -276,14 +281,14 @@ impl Attack {
                     .clone()
                     .map(|wrote| (&wrote.name, wrote.value.as_ref().expect("no delete")))
                     .collect();
-                let values = store.entry(place).iter().filter(|write| !write.content.is_delete());
+                let values = store.entry(entry_key).iter().filter(|write| !write.content.is_delete());
                 let read: BTreeMap<Name, Content> =
                     values.map(|write| (name(store, write.dot), write.content.clone())).collect();
                 for over in standing.filter(|wrote| wrote.has_ttl && !read.contains_key(&wrote.name)) {
                     expected.remove(&over.name);
                 }
                 let read: BTreeMap<&Name, &Content> = read.iter().collect();
-                assert_eq!(read, expected, "values of n{node} at {place:?}");
+                assert_eq!(read, expected, "values of n{node} at {entry_key:?}");
             }
         }
     }
@@ -302,7 +307,7 @@ impl Attack {
             self.stores[node] = Store::load(newest(&self.disks[node].concat()), writer, self.limits)
                 .expect("saved records load");
             if self.rng.chance(500_000) {
-                self.stores[node].doubt_ends(self.now);
+                self.stores[node].defer_expiry(self.now);
             }
             return;
         }
@@ -318,14 +323,18 @@ impl Attack {
                 self.deliver(at, again, loss);
             }
             60..80 => {
-                let question = self.stores[node].create_sync_request_with(None, self.leaves_out);
-                self.in_flight.push(Envelope { from: node, to: other, message: Message::Question(question) });
+                let request = self.stores[node].create_sync_request_with(None, self.leaves_out);
+                self.in_flight.push(Envelope {
+                    from: node,
+                    to: other,
+                    message: Message::SyncRequest(request),
+                });
                 let peer = self.stores[other].writer().node.clone();
                 if let Some(query) = self.stores[node].expiry_query(&peer, self.leaves_out, self.now) {
                     self.in_flight.push(Envelope {
                         from: node,
                         to: other,
-                        message: Message::Question(query),
+                        message: Message::SyncRequest(query),
                     });
                 }
             }
@@ -366,11 +375,9 @@ impl Attack {
         let store = &mut self.stores[node];
         let Some(writer) = store.context.index_of(writer) else { return };
         let dot = Dot { writer, sequence };
-        if store
-            .entries
-            .entry_key_of(dot)
-            .is_some_and(|place| store.entry(place).iter().any(|w| w.dot == dot && !w.content.is_delete()))
-        {
+        if store.entries.entry_key_of(dot).is_some_and(|entry_key| {
+            store.entry(entry_key).iter().any(|w| w.dot == dot && !w.content.is_delete())
+        }) {
             store.expire_write(dot);
         }
     }
@@ -379,7 +386,7 @@ impl Attack {
         let Envelope { from, to, message } = self.in_flight.swap_remove(at);
         let copy = match &message {
             Message::Rumor(delta) => Message::Rumor(delta.clone()),
-            Message::Question(question) => Message::Question(question.clone()),
+            Message::SyncRequest(request) => Message::SyncRequest(request.clone()),
             Message::Page(delta) => Message::Page(delta.clone()),
         };
         if again {
@@ -392,15 +399,19 @@ impl Attack {
                     self.stores[to].merge(round_trip(&delta), None, self.now).expect("a valid delta");
                 self.send(to, merged, loss.max(500_000));
             }
-            Message::Question(question) => {
+            Message::SyncRequest(request) => {
                 self.stores[to].on_heard(false, self.now);
-                self.stores[to].on_compared(Some(&question));
+                self.stores[to].on_compared(Some(&request));
                 if self.rng.chance(500_000) {
-                    let answer = self.stores[to].create_sync_request_with(Some(&question), self.leaves_out);
-                    self.in_flight.push(Envelope { from: to, to: from, message: Message::Question(answer) });
+                    let answer = self.stores[to].create_sync_request_with(Some(&request), self.leaves_out);
+                    self.in_flight.push(Envelope {
+                        from: to,
+                        to: from,
+                        message: Message::SyncRequest(answer),
+                    });
                 }
                 // `delta` returns `None` if the request's hashes do not show which writes are missing.
-                if let Some(page) = self.stores[to].delta(&question, self.now) {
+                if let Some(page) = self.stores[to].delta(&request, self.now) {
                     self.in_flight.push(Envelope { from: to, to: from, message: Message::Page(page.delta) });
                 }
             }
@@ -426,10 +437,10 @@ impl Attack {
                     let mut pages = 0;
                     loop {
                         let theirs = self.stores[peer].create_sync_request_with(None, self.leaves_out);
-                        let question =
+                        let request =
                             self.stores[node].create_sync_request_with(Some(&theirs), self.leaves_out);
                         let page = self.stores[peer]
-                            .delta(&question, self.now)
+                            .delta(&request, self.now)
                             .expect("the request is unambiguous")
                             .delta;
                         let merged = self.stores[node].merge(round_trip(&page), None, self.now);

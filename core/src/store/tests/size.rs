@@ -5,9 +5,9 @@ extern crate std;
 
 use super::{answer, assert_same, deliver, key, newest, number, repair, second, store, travel, writer};
 use crate::state::{Comparison, State};
-use crate::store::entry_key::Place;
+use crate::store::entry_key::EntryKey;
 use crate::store::write::Dot;
-use crate::store::{Kind, Limits, Question, Store, Value};
+use crate::store::{Kind, Limits, Store, SyncRequest, Value};
 use crate::time::{Duration, Instant};
 use alloc::format;
 use alloc::vec::Vec;
@@ -62,8 +62,8 @@ fn repair_terminates_under_concurrent_overwrites() {
     }
     let mut pages = 0;
     loop {
-        let question = b.create_sync_request(None);
-        let page = answer(&a, &question);
+        let request = b.create_sync_request(None);
+        let page = answer(&a, &request);
         for n in 0..10 {
             a.set(&key(&format!("k{}", (pages * 37 + n * 101) % 1_000)), number(-n), None, NOW)
                 .expect("a register");
@@ -90,8 +90,8 @@ fn repair_resumes_with_another_peer() {
     }
     repair(&mut b, &mut a, NOW);
     for _ in 0..20 {
-        let question = c.create_sync_request(None);
-        c.merge(answer(&a, &question), None, NOW).expect("a valid delta");
+        let request = c.create_sync_request(None);
+        c.merge(answer(&a, &request), None, NOW).expect("a valid delta");
     }
     let had = c.len();
     assert!(had > 100);
@@ -142,9 +142,9 @@ fn shared_old_generations_add_little_to_repair() {
         deliver(&written, &mut b, NOW);
     }
     a.set(&key("new"), number(1), None, NOW).expect("unused key");
-    let question = b.create_sync_request(None);
-    let bytes = postcard::to_allocvec(&question).expect("encoding to memory does not fail").len();
-    let (answer, page) = travel(&answer(&a, &question));
+    let request = b.create_sync_request(None);
+    let bytes = postcard::to_allocvec(&request).expect("encoding to memory does not fail").len();
+    let (answer, page) = travel(&answer(&a, &request));
     assert!(bytes < 3_000, "request: {bytes} bytes, response: {answer} bytes");
     assert!(answer < 200, "request: {bytes} bytes, response: {answer} bytes");
     b.merge(page, None, NOW).expect("a valid delta");
@@ -160,7 +160,7 @@ fn tombstone_is_purged_without_the_original_writer() {
     deliver(&a.delete(&key("k"), NOW).1, &mut b, NOW);
     for store in [&mut a, &mut b] {
         assert!(store.expire(NOW + Limits::default().deletes_us).is_empty());
-        assert_eq!((store.deletes(), store.entries.len(), store.deadline()), (0, 0, None));
+        assert_eq!((store.tombstone_count(), store.entries.len(), store.deadline()), (0, 0, None));
     }
 }
 
@@ -200,7 +200,12 @@ fn short_lived_keys_leave_bounded_metadata() {
             store.expire(soon);
         }
         assert_eq!(
-            (store.len(), store.deletes(), store.set_and_counter_totals.len(), store.entries.write_count()),
+            (
+                store.len(),
+                store.tombstone_count(),
+                store.set_and_counter_totals.len(),
+                store.entries.write_count()
+            ),
             (0, 10, 0, 10)
         );
         assert_eq!(store.bytes(), 0, "tombstones do not count towards the size");
@@ -224,12 +229,12 @@ fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
     assert!(b.delete(&counter, NOW).0);
     let days = |days: u64| NOW + Duration::from_secs(days * 86_400);
     b.expire(days(29));
-    assert_eq!(b.deletes(), 1);
+    assert_eq!(b.tombstone_count(), 1);
     repair(&mut b, &mut c, days(29));
     assert_eq!(b.counter(&counter), Some(2));
     assert!(b.delete(&counter, days(29)).0);
     b.expire(days(59));
-    assert_eq!((b.deletes(), b.entries.write_count()), (0, 0));
+    assert_eq!((b.tombstone_count(), b.entries.write_count()), (0, 0));
 }
 
 /// Keys that were deleted and purged while a node was offline are also removed from that node, with little
@@ -246,7 +251,7 @@ fn offline_replica_learns_of_purged_deletes() {
         a.delete(&key(&format!("k{n:05}")), NOW);
     }
     a.expire(second(1_000_000));
-    assert_eq!(a.deletes(), 0);
+    assert_eq!(a.tombstone_count(), 0);
     b.set(&key("written while away"), number(1), None, NOW).expect("unused key");
     let pages = repair(&mut b, &mut a, NOW);
     assert_eq!(b.len(), 9_901);
@@ -263,14 +268,14 @@ fn interrupted_repair_wraps_around_to_first_keys() {
         a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
     while b.repair.next_start_key.is_empty() || b.len() < 80 {
-        let question = b.create_sync_request(None);
-        b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
+        let request = b.create_sync_request(None);
+        b.merge(answer(&a, &request), None, NOW).expect("a valid delta");
     }
     deliver(&a.set(&key("k00"), number(-1), None, NOW).expect("a register"), &mut store("c"), NOW);
     for _ in 0..10 {
-        let question = b.digest(None);
-        if a.compare(&question) != Comparison::Equal {
-            b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
+        let request = b.digest(None);
+        if a.compare(&request) != Comparison::Equal {
+            b.merge(answer(&a, &request), None, NOW).expect("a valid delta");
         }
     }
     assert_same(&a, &b);
@@ -310,13 +315,18 @@ fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
     let mut a = store("a");
     let mut b = Store::with_limits(writer("b", 1), limits);
     let mut c = store("c");
-    let written: Vec<_> =
-        (1..=4).map(|n| a.put(&key("m"), number(n), None, NOW).expect("a multi-value register")).collect();
+    let written: Vec<_> = (1..=4)
+        .map(|n| a.set_multi_value(&key("m"), number(n), None, NOW).expect("a multi-value register"))
+        .collect();
     let mut joined = written[0].news.clone().expect("an update").delta;
     written[1..].iter().for_each(|more| joined.join(more.news.clone().expect("an update").delta));
     b.merge(joined, None, NOW).expect("a valid delta");
     deliver(&written[1], &mut c, NOW);
-    deliver(&b.put(&key("m"), number(5), None, NOW).expect("a multi-value register"), &mut c, NOW);
+    deliver(
+        &b.set_multi_value(&key("m"), number(5), None, NOW).expect("a multi-value register"),
+        &mut c,
+        NOW,
+    );
     deliver(&written[2], &mut c, NOW);
     deliver(&written[3], &mut c, NOW);
     assert_eq!(c.values(&key("m")), [&number(5)]);
@@ -353,9 +363,9 @@ fn value_lost_through_corruption_is_restored() {
     }
     repair(&mut b, &mut a, NOW);
     for (store, name) in [(&mut b, "k150"), (&mut a, "k007")] {
-        let place = Place::new(&key(name), Kind::Register, "");
-        let dots: Vec<Dot> = store.entry(&place).iter().map(|write| write.dot).collect();
-        store.change_entry(&place, &dots, Vec::new());
+        let entry_key = EntryKey::new(&key(name), Kind::Register, "");
+        let dots: Vec<Dot> = store.entry(&entry_key).iter().map(|write| write.dot).collect();
+        store.change_entry(&entry_key, &dots, Vec::new());
     }
     assert_ne!(a.version(), b.version());
     for _ in 0..3 {
@@ -363,7 +373,7 @@ fn value_lost_through_corruption_is_restored() {
         repair(&mut b, &mut a, NOW);
     }
     assert_same(&a, &b);
-    assert_eq!((a.len(), a.mended(), b.mended()), (200, 1, 1));
+    assert_eq!((a.len(), a.restored_value_count(), b.restored_value_count()), (200, 1, 1));
 }
 
 /// Different contents indicate corruption only if both stores have seen the same writes. Here the responder
@@ -377,11 +387,11 @@ fn value_expired_on_peer_is_not_treated_as_corruption() {
     for at in [100, 200] {
         b.expire(second(at));
     }
-    assert_eq!((b.len(), b.deletes()), (0, 0), "its clock is ahead");
+    assert_eq!((b.len(), b.tombstone_count()), (0, 0), "its clock is ahead");
     c.set(&key("other"), number(2), None, NOW).expect("unused key");
     repair(&mut a, &mut c, NOW);
     repair(&mut a, &mut b, NOW);
-    assert_eq!((a.mended(), a.sequence(), a.len()), (0, 1, 2));
+    assert_eq!((a.restored_value_count(), a.sequence(), a.len()), (0, 1, 2));
 }
 
 #[test]
@@ -454,14 +464,14 @@ fn mid_repair_request_never_compares_as_equal() {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
     while b.repair.next_start_key.is_empty() {
-        let question = b.create_sync_request(None);
-        b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
+        let request = b.create_sync_request(None);
+        b.merge(answer(&a, &request), None, NOW).expect("a valid delta");
     }
     let mut c = b.clone();
     repair(&mut c, &mut a, NOW);
-    let question = b.create_sync_request(None);
-    assert_eq!(c.compare(&question), Comparison::Conflict);
-    assert_eq!(a.compare(&question), Comparison::Conflict);
+    let request = b.create_sync_request(None);
+    assert_eq!(c.compare(&request), Comparison::Conflict);
+    assert_eq!(a.compare(&request), Comparison::Conflict);
 }
 
 /// Node `a` has purged a tombstone, so its repair batch makes `b` drop the same tombstone. The delete must
@@ -525,7 +535,7 @@ fn idle_writers_add_little_to_brief_digest() {
         [&mut a, &mut b].into_iter().for_each(|store| drop(store.expire(now)));
         let mut again = Store::with_limits(writer("job-8", 2), Limits::default());
         deliver(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
-        let size = |question: &Question| postcard::to_allocvec(question).expect("it encodes").len();
+        let size = |request: &SyncRequest| postcard::to_allocvec(request).expect("it encodes").len();
         let brief = b.brief_digest(None);
         let long = b.digest(None);
         std::eprintln!("{names} names: {} bytes, and {} with all of them", size(&brief), size(&long));
@@ -544,8 +554,8 @@ fn rumor_overtaken_by_batch_is_marked_seen_for_all_keys() {
     let mut to = store("b");
     let rumors = [1, 2, 3, 4, 5, 6, 7, 8]
         .map(|n| from.set(&key(&format!("{n:050}")), number(n), None, second(1)).expect("valid"));
-    let question = to.create_sync_request(Some(&from.create_sync_request(None)));
-    let page = answer(&from, &question);
+    let request = to.create_sync_request(Some(&from.create_sync_request(None)));
+    let page = answer(&from, &request);
     assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several batches");
     for rumor in &rumors {
         deliver(rumor, &mut to, second(1));

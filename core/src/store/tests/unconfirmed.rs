@@ -38,7 +38,7 @@ fn has_lock(store: &Store) -> bool {
 fn peer_ttl_overrides_wrong_clock_at_startup() {
     for now in [START + HOUR, START - HOUR] {
         let (mut a, mut b) = with_lock();
-        b.doubt_ends(now);
+        b.defer_expiry(now);
         assert_sound(&b);
         b.expire(now + Duration::from_secs(9));
         assert!(has_lock(&b), "the version differs until the expiry is confirmed");
@@ -66,7 +66,7 @@ fn value_expired_or_replaced_on_peer_is_removed_after_restart() {
             a.set(&key("lock"), number(2), Some(HOUR), START + HOUR / 4).expect("a register");
         }
         a.expire(START + HOUR);
-        b.doubt_ends(START - HOUR);
+        b.defer_expiry(START - HOUR);
         assert!(has_lock(&b));
         repair(&mut b, &mut a, START - HOUR);
         assert_agree(&a, &b);
@@ -78,11 +78,11 @@ fn value_expired_or_replaced_on_peer_is_removed_after_restart() {
 fn value_unknown_to_peers_expires_by_wall_clock() {
     let (_, mut alone) = with_lock();
     let now = START + HOUR;
-    alone.doubt_ends(now);
+    alone.defer_expiry(now);
     assert_eq!(alone.deadline(), Some(now + Duration::from_secs(10)));
     assert_eq!(alone.expire(now + Duration::from_secs(10)).len(), 1);
     let (_, mut b) = with_lock();
-    b.doubt_ends(now);
+    b.defer_expiry(now);
     repair(&mut b, &mut store("empty"), now);
     assert_eq!(b.expire(now).len(), 1);
     assert_sound(&b);
@@ -134,7 +134,7 @@ fn many_unconfirmed_values_are_confirmed_in_batches() {
     }
     repair(&mut b, &mut a, START);
     b = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
-    b.doubt_ends(START + HOUR * 2);
+    b.defer_expiry(START + HOUR * 2);
     assert_eq!(b.seen_up_to(&writer("a", 1)), 20_000);
     assert!(repair(&mut b, &mut a, START + HOUR * 2).len() > 3);
     assert_agree(&a, &b);
@@ -172,8 +172,8 @@ fn store_keeps_its_writer_after_partition() {
 fn unconfirmed_peer_does_not_confirm_expiry_times() {
     let (mut a, mut ahead) = with_lock();
     let mut b = Store::load(newest(&a.save()), writer("a", 2), Limits::default()).expect("the records load");
-    ahead.doubt_ends(START + HOUR);
-    b.doubt_ends(START);
+    ahead.defer_expiry(START + HOUR);
+    b.defer_expiry(START);
     ahead.set(&key("new"), number(1), None, START + HOUR).expect("unused key");
     repair(&mut b, &mut ahead, START);
     assert!(b.register(&key("new")).is_some());
@@ -202,8 +202,8 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
     for early in ["a", "b"] {
         a.set(&key(early), number(1), None, START).expect("unused key");
     }
-    b.doubt_ends(START);
-    other.doubt_ends(START);
+    b.defer_expiry(START);
+    other.defer_expiry(START);
     for from in [&mut a, &mut other] {
         let page = answer(from, &b.create_sync_request(None));
         b.merge(page, None, START).expect("a valid delta");
@@ -226,7 +226,7 @@ fn brief_request_receives_unconfirmed_write_that_superseded_another() {
         let now = START + HOUR / 4;
         if is_restarted {
             b = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
-            b.doubt_ends(now);
+            b.defer_expiry(now);
         } else {
             assert!(b.on_heard(true, now));
         }

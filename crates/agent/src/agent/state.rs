@@ -97,7 +97,7 @@ impl Agent {
         input_time.set(now);
         protect_revocations(&mut store, now);
         if config.expects_peers {
-            store.doubt_ends(now);
+            store.defer_expiry(now);
         }
         let revoked_tokens = stored_revocations(&store).collect();
         let capacity = StoreCapacity::new(config.store_bytes_max, config.store_memory_max, &mut store);

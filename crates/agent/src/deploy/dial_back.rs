@@ -7,7 +7,7 @@ use crate::reserved::{Family, apply_write};
 use rumormill_core::engine::Output;
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Duration, Engine, Input, Instant, LinkId, Member, NodeId, Store};
 
 /// Distinguishes the requested links from those of other nodes. It is part of the wire protocol.
@@ -97,7 +97,7 @@ impl DialBack {
         };
         self.links.retain(|open| *open != number);
         if matches!(input, Input::LinkUp { .. }) {
-            let refusal = Refusal::new(CloseCode::Idle, CLOSE_REASON);
+            let refusal = CloseReason::new(CloseCode::Idle, CLOSE_REASON);
             self.outputs.push(Output::Close { link: LinkId::Dialed(number), refusal });
         }
         true

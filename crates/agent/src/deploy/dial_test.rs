@@ -5,7 +5,7 @@
 
 use rumormill_core::engine::Output;
 use rumormill_core::rollout::{Connectivity, running_generation};
-use rumormill_core::wire::{Refusal, decode_hello};
+use rumormill_core::wire::{CloseReason, decode_hello};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Status, Store};
 use std::collections::BTreeMap;
 use std::mem;
@@ -149,6 +149,6 @@ pub(super) fn dialled_link_number(input: &Input) -> Option<u64> {
 
 fn close(number: u64) -> Output {
     // Peers neither count nor log this code as a failure.
-    let refusal = Refusal::new(CloseCode::Idle, "the connection was only a test");
+    let refusal = CloseReason::new(CloseCode::Idle, "the connection was only a test");
     Output::Close { link: LinkId::Dialed(number), refusal }
 }

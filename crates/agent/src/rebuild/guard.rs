@@ -18,7 +18,7 @@ use crate::tokens::protect_revocations;
 use crate::write::is_active_member;
 use bytes::Bytes;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
-use rumormill_core::wire::{self, Message, Refusal};
+use rumormill_core::wire::{self, CloseReason, Message};
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store,
 };
@@ -208,7 +208,8 @@ impl EpochGuard {
                 }
                 Stage::Transferring { last_frame_at } if now < last_frame_at + STALL_TIMEOUT => {}
                 _ => {
-                    let refusal = Refusal::new(CloseCode::Timeout, "the comparison of epochs has stalled");
+                    let refusal =
+                        CloseReason::new(CloseCode::Timeout, "the comparison of epochs has stalled");
                     self.links.close(id, refusal, engine, now);
                 }
             }
@@ -225,7 +226,7 @@ impl EpochGuard {
         frame: Bytes,
         engine: &mut Engine<Store>,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         match GuardFrame::decode(&frame)? {
             Some(GuardFrame::Offer(offer)) => return self.on_offer(id, &offer, engine, now),
             Some(GuardFrame::Transfer(message)) => {
@@ -250,7 +251,7 @@ impl EpochGuard {
             Stage::Open => self.links.engine_inputs.push_back(Input::Received { link: id, frame }),
             Stage::Paused(pause) => {
                 if !pause.keep(frame) {
-                    return Err(Refusal::new(CloseCode::Stalled, "the peer has not compared its epoch"));
+                    return Err(CloseReason::new(CloseCode::Stalled, "the peer has not compared its epoch"));
                 }
             }
             Stage::Transferring { .. } => {}
@@ -264,9 +265,9 @@ impl EpochGuard {
         offer: &Offer,
         engine: &mut Engine<Store>,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         if offer.cluster != engine.config().cluster {
-            return Err(Refusal::new(CloseCode::Cluster, "the peer belongs to another cluster"));
+            return Err(CloseReason::new(CloseCode::Cluster, "the peer belongs to another cluster"));
         }
         if self.links.is_transferring(id) {
             return Ok(());
@@ -301,7 +302,7 @@ impl EpochGuard {
         offer: &Offer,
         engine: &mut Engine<Store>,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let node = engine.id().clone();
         let peer = &offer.node;
         let is_deliberate_join = self.is_deliberate_join(id) && self.hold.is_none();
@@ -366,7 +367,7 @@ impl EpochGuard {
         message: TransferMessage,
         engine: &mut Engine<Store>,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CloseReason> {
         let is_discarding = self.decision(engine.state()) == Decision::Discard;
         let next = match (message, &mut self.download) {
             (Message::Digest { digest, .. }, _) if is_discarding => {
@@ -391,7 +392,7 @@ impl EpochGuard {
         for id in self.links.ids() {
             self.links.close(
                 id,
-                Refusal::new(CloseCode::Idle, "the node has discarded its data"),
+                CloseReason::new(CloseCode::Idle, "the node has discarded its data"),
                 engine,
                 now,
             );
@@ -424,7 +425,7 @@ impl EpochGuard {
         }
         for id in self.links.ids() {
             if self.links.is_transferring(id) {
-                self.links.close(id, Refusal::new(CloseCode::Idle, "the epoch has changed"), engine, now);
+                self.links.close(id, CloseReason::new(CloseCode::Idle, "the epoch has changed"), engine, now);
             } else if let Some(peer_epoch_id) = self.links.table[&id].peer_epoch_id {
                 self.send_offer(id, peer_epoch_id != epoch_id, engine);
                 self.links.update_stage(id, epoch_id, now);

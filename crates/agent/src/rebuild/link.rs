@@ -2,7 +2,7 @@
 
 use super::message::{GuardFrame, TransferMessage};
 use bytes::Bytes;
-use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
+use rumormill_core::wire::{CloseReason, FRAME_BYTES_MAX};
 use rumormill_core::{CloseCode, Duration, Engine, Input, Instant, LinkId, Output, Store};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -111,7 +111,13 @@ impl GuardedLinks {
         self.table.get(&id).is_some_and(|link| matches!(link.stage, Stage::Transferring { .. }))
     }
 
-    pub(super) fn close(&mut self, id: LinkId, refusal: Refusal, engine: &mut Engine<Store>, now: Instant) {
+    pub(super) fn close(
+        &mut self,
+        id: LinkId,
+        refusal: CloseReason,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) {
         if self.table.remove(&id).is_some() {
             engine.release_link(id, refusal.clone(), REDIAL_PAUSE, now);
             self.driver_outputs.push_back(Output::Close { link: id, refusal });
@@ -119,7 +125,7 @@ impl GuardedLinks {
     }
 }
 
-pub(super) fn held_refusal() -> Refusal {
+pub(super) fn held_refusal() -> CloseReason {
     let reason = "a node is held back, because its data is older than a restore; see `rumormill held`";
-    Refusal::new(CloseCode::Cluster, reason)
+    CloseReason::new(CloseCode::Cluster, reason)
 }

@@ -3,8 +3,8 @@
 use super::epoch::Epoch;
 use bytes::Bytes;
 use rumormill_api::held::Decision;
-use rumormill_core::store::{Delta, Question};
-use rumormill_core::wire::{self, Frame, Message, Refusal};
+use rumormill_core::store::{Delta, SyncRequest};
+use rumormill_core::wire::{self, CloseReason, Frame, Message};
 use rumormill_core::{Address, CloseCode, Codec, Generation, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -63,7 +63,7 @@ impl HeldRecord {
     }
 }
 
-pub(super) type TransferMessage = Message<Question, Delta>;
+pub(super) type TransferMessage = Message<SyncRequest, Delta>;
 
 #[derive(Debug)]
 pub(super) enum GuardFrame {
@@ -86,8 +86,8 @@ impl GuardFrame {
     }
 
     /// Returns `None` for a frame of the engine.
-    pub(super) fn decode(frame: &[u8]) -> Result<Option<Self>, Refusal> {
-        let malformed = || Refusal::new(CloseCode::Malformed, "failed to decode a message about epochs");
+    pub(super) fn decode(frame: &[u8]) -> Result<Option<Self>, CloseReason> {
+        let malformed = || CloseReason::new(CloseCode::Malformed, "failed to decode a message about epochs");
         if let Some(body) = frame.strip_prefix(&OFFER) {
             if body.len() > OFFER_BYTES_MAX {
                 return Err(malformed());

@@ -8,8 +8,8 @@ use super::epoch::Epoch;
 use super::message::TransferMessage;
 use rumormill_core::engine::SyncState;
 use rumormill_core::record::Record;
-use rumormill_core::store::{Delta, Question};
-use rumormill_core::wire::{Message, Refusal};
+use rumormill_core::store::{Delta, SyncRequest};
+use rumormill_core::wire::{CloseReason, Message};
 use rumormill_core::{CloseCode, Engine, Instant, LinkId, Mode, State, Store};
 
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl Download {
         Self { epoch, link, store }
     }
 
-    pub(super) fn request(&mut self, theirs: Option<&Question>) -> TransferMessage {
+    pub(super) fn request(&mut self, theirs: Option<&SyncRequest>) -> TransferMessage {
         Message::Digest { mode: Mode::Push, digest: self.store.digest(theirs) }
     }
 
@@ -37,12 +37,12 @@ impl Download {
     pub(super) fn on_response(
         &mut self,
         delta: Option<Delta>,
-        theirs: Option<Record<Question>>,
+        theirs: Option<Record<SyncRequest>>,
         now: Instant,
-    ) -> Result<Option<TransferMessage>, Refusal> {
+    ) -> Result<Option<TransferMessage>, CloseReason> {
         if let Some(delta) = delta {
             let merged = self.store.merge(delta, None, now);
-            if merged.map_err(|invalid| Refusal::new(CloseCode::Malformed, invalid.0))?.more.is_none() {
+            if merged.map_err(|invalid| CloseReason::new(CloseCode::Malformed, invalid.0))?.more.is_none() {
                 return Ok(None);
             }
         }
@@ -53,7 +53,7 @@ impl Download {
 /// Returns the response to a request, or `None` during this node's first sync. An incomplete node responds, because it may be
 /// the best source that the cluster still has.
 pub(super) fn respond(
-    request: &Question,
+    request: &SyncRequest,
     engine: &mut Engine<Store>,
     now: Instant,
 ) -> Option<TransferMessage> {

@@ -136,7 +136,7 @@ impl LocalRollouts {
                 key.as_str().starts_with(PREFIX) || self.protocol.active_plans().any(|plan| plan.key == *key)
             }
             Event::Service { .. } | Event::Stopped => !self.protocol.is_idle(),
-            Event::Member { status, .. } => self.had_peers != Some(true) || status.is_gone(),
+            Event::Member { status, .. } => self.had_peers != Some(true) || status.is_inactive(),
             Event::Round { .. } => true,
             _ => false,
         };

@@ -1,7 +1,7 @@
 //! Tests on real directories: locking, ownership, permissions and damaged files.
 
 use crate::support::{address, open, read, set};
-use rumormill_disk::{Folder, OpenError};
+use rumormill_disk::{LockedDirectory, OpenError};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -12,8 +12,8 @@ fn place(name: &str) -> PathBuf {
     path
 }
 
-fn take(path: &Path) -> Folder {
-    Folder::take(path).expect("the directory is not locked")
+fn take(path: &Path) -> LockedDirectory {
+    LockedDirectory::take(path).expect("the directory is not locked")
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn reopening_returns_committed_data_and_contacts() {
 fn directory_is_locked_while_in_use() {
     let path = place("in-use");
     let opened = open(take(&path), "a", 1).expect("a new directory");
-    let refused = Folder::take(&path).expect_err("it is in use").to_string();
+    let refused = LockedDirectory::take(&path).expect_err("it is in use").to_string();
     assert!(refused.contains("in use by another process; stop that process"), "{refused}");
     drop(opened);
     take(&path);
@@ -75,7 +75,7 @@ fn damaged_file_is_quarantined_and_the_store_starts_empty() {
 fn file_in_place_of_the_directory_is_an_error() {
     let path = place("not-a-folder");
     fs::write(&path, "a file").expect("write the file");
-    assert!(matches!(Folder::take(&path), Err(OpenError::Refused(_))));
+    assert!(matches!(LockedDirectory::take(&path), Err(OpenError::Refused(_))));
     fs::remove_file(&path).expect("the path exists");
 }
 

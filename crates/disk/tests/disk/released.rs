@@ -4,7 +4,7 @@ use crate::support::{address, writer};
 use flate2::read::GzDecoder;
 use rumormill_core::Instant;
 use rumormill_core::store::{Entry, Limits, Reading};
-use rumormill_disk::{Disk, Folder, Opened};
+use rumormill_disk::{Disk, LockedDirectory, Opened};
 use std::fs::{self, File};
 use std::io::read_to_string;
 use std::path::Path;
@@ -45,7 +45,7 @@ fn unpack(file: &str) -> GzDecoder<File> {
 }
 
 /// Opens a copy of the database in a directory of `tests/released/`.
-fn open_released(directory: &str, cluster: &str, node: &str) -> Opened<Folder> {
+fn open_released(directory: &str, cluster: &str, node: &str) -> Opened<LockedDirectory> {
     let name = format!("released-{}", directory.replace('/', "-"));
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&path);
@@ -54,7 +54,7 @@ fn open_released(directory: &str, cluster: &str, node: &str) -> Opened<Folder> {
     let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
     std::io::copy(&mut packed, &mut file).expect("failed to unpack the data file");
 
-    let folder = Folder::take(&path).expect("the directory is not locked");
+    let folder = LockedDirectory::take(&path).expect("the directory is not locked");
     let writer = writer(node, 4_000_000_000_000);
     Disk::open(folder, cluster, writer, Limits::default()).expect("the database opens")
 }
@@ -64,7 +64,8 @@ fn assert_has_listed_contents(directory: &str, cluster: &str, node: &str) {
     let opened = open_released(directory, cluster, node);
     assert_eq!(opened.set_aside, None);
     let epoch = String::from_utf8_lossy(opened.store.annotation());
-    let mut lines = vec![format!("epoch\t{epoch}"), format!("tombstones\t{}", opened.store.deletes())];
+    let mut lines =
+        vec![format!("epoch\t{epoch}"), format!("tombstones\t{}", opened.store.tombstone_count())];
     for (key, value, expires) in opened.store.iter().map(words) {
         lines.push(format!("{key}\t{value}\t{:?}", expires.map(|at| at.as_micros())));
     }
@@ -88,7 +89,11 @@ fn assert_contains(version: &str, mut expected: Vec<Row>) {
     ]);
     expected.sort();
     assert_eq!(opened.store.iter().map(words).collect::<Vec<_>>(), expected);
-    assert_eq!(opened.store.deletes(), 3, "tombstones are kept, so peers cannot restore deleted keys");
+    assert_eq!(
+        opened.store.tombstone_count(),
+        3,
+        "tombstones are kept, so peers cannot restore deleted keys"
+    );
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl MemberRemovalChecker {
 impl InactiveMembers {
     fn check_no_stale_revival(&mut self, member: &Member) -> Result<(), String> {
         let Member { id, incarnation, status, .. } = member;
-        if status.is_gone() {
+        if status.is_inactive() {
             let known = self.last_inactive_incarnations.entry(id.clone()).or_insert(*incarnation);
             *known = (*known).max(*incarnation);
         }

@@ -18,7 +18,7 @@ impl Checker for StoreHashChecker {
         for node in context.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let store = engine.state();
-            if store.mended() > 0 {
+            if store.restored_value_count() > 0 {
                 return Err(format!("{} had the same hash as a peer but different contents", node.id));
             }
             let (other, theirs) = *first.entry(store.version().hash.0).or_insert((node.id, store));

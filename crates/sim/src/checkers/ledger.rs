@@ -9,7 +9,7 @@ use crate::scenario::Act;
 use crate::sim::Sim;
 use rumormill_core::Hlc;
 use rumormill_core::state::Version;
-use rumormill_core::store::{Key, Kind, Place, Reading, Store, Value};
+use rumormill_core::store::{EntryKey, Key, Kind, Reading, Store, Value};
 use rumormill_core::{Generation, Instant, State, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,7 @@ pub(crate) struct AcceptedWrite {
     pub(crate) dot: Dot,
     /// Identifies the store entry that the write changed. A counter or a set consists of several entries, so
     /// deleting one produces a separate write for each entry.
-    pub(crate) entry_key: Place,
+    pub(crate) entry_key: EntryKey,
     pub(crate) effect: WriteEffect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
     pub(crate) causal_context: BitSet,

@@ -452,7 +452,7 @@ impl CheckedRun<'_> {
         for node in self.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let store = engine.state();
-            let depends = Some((store.version().hash, store.deletes(), store.writer().generation));
+            let depends = Some((store.version().hash, store.tombstone_count(), store.writer().generation));
             let compared_versions = &mut self.last_checked_store_versions[node.index as usize];
             if *compared_versions == depends && !self.ledger.has_keys_with_ttl() {
                 continue;

@@ -181,12 +181,12 @@ impl Checker for HandoffChecker {
             return Ok(());
         };
         let lost = context.ledger.describe_write(lost, context.sim);
-        let left_behind = context.sim.unreplicated_keys_at_leave(node);
+        let unreplicated_keys = context.sim.unreplicated_keys_at_leave(node);
         // A node that reports no unreplicated keys must have handed off all its writes, with two exceptions.
         // Another node has since left or crashed, and may have been the handoff target. Or a fault may have
         // kept all peers from responding, in which case the node does not count its tombstones as
         // unreplicated.
-        if left_behind == 0
+        if unreplicated_keys == 0
             && self.last_leave_or_crash_at <= leave.leave_started_at
             && context.fault_history.loses_frames_only_by_cuts()
         {
@@ -198,9 +198,11 @@ impl Checker for HandoffChecker {
             is_same && context.sim.index_of(id).is_some_and(|index| !self.leaving_nodes.contains_key(&index))
         };
         match leave.handoff_targets.iter().find(stays) {
-            Some(target) if left_behind > 0 && context.fault_history.has_only_stops_and_restarts() => Err(
-                format!("{id} left without handing off {lost}, although {target} was ready and kept running"),
-            ),
+            Some(target) if unreplicated_keys > 0 && context.fault_history.has_only_stops_and_restarts() => {
+                Err(format!(
+                    "{id} left without handing off {lost}, although {target} was ready and kept running"
+                ))
+            }
             _ => Ok(()),
         }
     }

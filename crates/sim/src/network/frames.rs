@@ -5,7 +5,7 @@ use super::Connections;
 use crate::act_error::ActError;
 use crate::queue::{EventQueue, Scheduled};
 use bytes::Bytes;
-use rumormill_core::event::Fate;
+use rumormill_core::event::DropReason;
 use rumormill_core::rng::Rng;
 use rumormill_core::transport::PROGRESS_INTERVAL;
 use rumormill_core::{Cause, Duration, Instant, LinkId, MessageKind};
@@ -26,7 +26,7 @@ pub(crate) struct FrameInFlight {
     pub(crate) sent_at: Instant,
     pub(super) fully_written_at: Instant,
     pub(crate) arrives_at: Instant,
-    pub(crate) drop_reason: Option<Fate>,
+    pub(crate) drop_reason: Option<DropReason>,
     /// Whether this is the second copy of a duplicated frame.
     pub(crate) is_duplicate: bool,
     pub(crate) frame: Bytes,
@@ -74,8 +74,8 @@ impl Connections {
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
         let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(link)?.has_lost_nat_mapping)
         {
-            (true, _) => Some(Fate::Cut),
-            (false, true) => Some(Fate::Loss),
+            (true, _) => Some(DropReason::Cut),
+            (false, true) => Some(DropReason::Loss),
             (false, false) => None,
         };
         let (leaves_at, written_at) = self.reserve_bandwidth(link, end, frame.len() as u64, now);
@@ -113,7 +113,7 @@ impl Connections {
         } else {
             self.schedule_arrival(flight, queue);
         }
-        if lost == Some(Fate::Cut) || self.paths.is_cut(to, from) {
+        if lost == Some(DropReason::Cut) || self.paths.is_cut(to, from) {
             self.schedule_break(link, now, queue);
         }
         Some(SendOutcome {
@@ -209,7 +209,7 @@ impl Connections {
         let end = self.links.get(flight.link).map(|link| link.ends[usize::from(flight.receiving_end)]);
         let listening = end.filter(|end| end.is_open);
         if listening.is_none() && flight.drop_reason.is_none() {
-            flight.drop_reason = Some(Fate::Gone);
+            flight.drop_reason = Some(DropReason::Gone);
         }
         Some((flight, end.map_or(LinkId::Accepted(0), |end| end.id)))
     }
@@ -222,7 +222,7 @@ impl Connections {
         if flight.metadata.kind == MessageKind::Hello {
             return Err(ActError::Greeting(frame));
         }
-        flight.drop_reason = Some(Fate::Dropped);
+        flight.drop_reason = Some(DropReason::Dropped);
         Ok(())
     }
 
@@ -232,7 +232,7 @@ impl Connections {
             flight.to == node || (flight.from == node && flight.fully_written_at > now)
         };
         for flight in self.frames_in_flight.values_mut().filter(gone) {
-            flight.drop_reason.get_or_insert(Fate::Gone);
+            flight.drop_reason.get_or_insert(DropReason::Gone);
         }
     }
 }

@@ -29,13 +29,13 @@ mod uplinks;
 pub(crate) use frames::{FrameInFlight, FrameMetadata};
 
 use crate::latency::Latency;
-use crate::queue::{CloseReason, EventQueue, Scheduled};
+use crate::queue::{CloseCause, EventQueue, Scheduled};
 use crate::scenario::{Act, Network};
 use numbered::Numbered;
 use paths::NetworkPaths;
-use rumormill_core::event::Fate;
+use rumormill_core::event::DropReason;
 use rumormill_core::rng::Rng;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Duration, Instant, LinkId};
 
 /// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
@@ -79,7 +79,7 @@ pub(crate) struct Link {
     /// Whether a NAT router has lost the mapping of the link, and drops its frames and its close.
     has_lost_nat_mapping: bool,
     /// The close reason, if an end closed the link.
-    close_reason: Option<Refusal>,
+    close_reason: Option<CloseReason>,
 }
 
 #[derive(Debug, Clone)]
@@ -201,17 +201,17 @@ impl Connections {
     pub(crate) fn close_end(
         &mut self,
         (link, end): (u64, u8),
-        refusal: Option<Refusal>,
+        refusal: Option<CloseReason>,
         now: Instant,
         queue: &mut EventQueue,
     ) {
         let other = 1 - end;
         let Some(ends) = self.links.get(link).map(|connection| connection.ends) else { return };
         let travel = self.draw_latency(ends[usize::from(end)].node, ends[usize::from(other)].node);
-        let why = if refusal.is_some() { CloseReason::Closed } else { CloseReason::Reset };
+        let why = if refusal.is_some() { CloseCause::Closed } else { CloseCause::Reset };
         let Some(connection) = self.links.get_mut(link) else { return };
         connection.close_reason = refusal;
-        if why == CloseReason::Reset {
+        if why == CloseCause::Reset {
             // A crashed host discards the frames that it had not finished writing, so the reset has to wait
             // only for frames that were fully written.
             let sent = self
@@ -237,21 +237,21 @@ impl Connections {
     /// times out.
     pub(crate) fn close_broken_end(
         &mut self,
-        (link, end, why): (u64, u8, CloseReason),
+        (link, end, why): (u64, u8, CloseCause),
         now: Instant,
         queue: &mut EventQueue,
-    ) -> Option<(LinkEnd, Option<Refusal>)> {
+    ) -> Option<(LinkEnd, Option<CloseReason>)> {
         let connection = self.links.get(link)?;
         let notified = connection.ends[usize::from(end)];
         let other = connection.ends[usize::from(1 - end)];
         if !notified.is_open {
             return None;
         }
-        if why != CloseReason::Cut && self.paths.is_cut(other.node, notified.node) {
-            queue.push(now + LINK_TIMEOUT, Scheduled::Broken { link, end, why: CloseReason::Cut });
+        if why != CloseCause::Cut && self.paths.is_cut(other.node, notified.node) {
+            queue.push(now + LINK_TIMEOUT, Scheduled::Broken { link, end, why: CloseCause::Cut });
             return None;
         }
-        let refusal = if why == CloseReason::Closed { connection.close_reason.clone() } else { None };
+        let refusal = if why == CloseCause::Closed { connection.close_reason.clone() } else { None };
         self.mark_end_closed(link, end);
         Some((notified, refusal))
     }
@@ -291,7 +291,7 @@ impl Connections {
             let there = paths.is_cut(flight.from, flight.to);
             let back = paths.is_cut(flight.to, flight.from);
             if there {
-                flight.drop_reason = Some(Fate::Cut);
+                flight.drop_reason = Some(DropReason::Cut);
             }
             if there || back {
                 will_break.push(flight.link);
@@ -349,7 +349,7 @@ impl Connections {
 
     fn break_both_ends_at(link: u64, at: Instant, queue: &mut EventQueue) {
         for end in 0..2 {
-            queue.push(at, Scheduled::Broken { link, end, why: CloseReason::Cut });
+            queue.push(at, Scheduled::Broken { link, end, why: CloseCause::Cut });
         }
     }
 

@@ -133,6 +133,6 @@ impl Rollout {
 
 /// Returns the members that a node lists as neither down nor left.
 pub(crate) fn running_members(agent: &Agent) -> Vec<NodeId> {
-    let running = agent.engine().members().iter().filter(|member| !member.status.is_gone());
+    let running = agent.engine().members().iter().filter(|member| !member.status.is_inactive());
     running.map(|member| member.id.clone()).collect()
 }

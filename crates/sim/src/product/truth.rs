@@ -3,7 +3,7 @@
 //! It is taken from the stores, and uses nothing from the history.
 
 use super::support::shifted;
-use rumormill_core::store::{Key, Kind, Place, RESERVED_PREFIX, Reading};
+use rumormill_core::store::{EntryKey, Key, Kind, RESERVED_PREFIX, Reading};
 use rumormill_core::{Instant, State, Store, Writer};
 use std::ops::Range;
 
@@ -59,7 +59,7 @@ pub(crate) struct Period {
 #[derive(Debug)]
 pub(crate) struct Write {
     pub(crate) key: Key,
-    place: Place,
+    place: EntryKey,
     /// The JSON text of a register without a TTL.
     pub(crate) value: Option<String>,
     pub(crate) writer: Writer,

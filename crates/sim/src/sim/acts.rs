@@ -159,7 +159,7 @@ impl Sim {
         host.clock.reset_process_clock();
         let now = host.clock.process_time_at(self.now);
         if !(config.join.is_empty() && host.saved_peer_addresses.is_empty()) {
-            store.doubt_ends(now);
+            store.defer_expiry(now);
         }
         let engine = if host.is_outbound_only {
             Engine::outbound_only(config, store, seed, now)
@@ -439,7 +439,7 @@ fn write_and_describe(
             format!("set {value} for {ttl_us}")
         }
         Act::Put { value, .. } => {
-            engine.put(key, json(value)?, None, now)?;
+            engine.set_multi_value(key, json(value)?, None, now)?;
             format!("put {value}")
         }
         Act::Increment { by, .. } => {

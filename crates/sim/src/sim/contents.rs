@@ -3,7 +3,7 @@
 
 use super::Sim;
 use crate::watch::Watch;
-use rumormill_core::store::{Content, Delta, Place, Question};
+use rumormill_core::store::{Content, Delta, EntryKey, SyncRequest};
 use rumormill_core::wire::{self, Message};
 use rumormill_core::{Codec, Writer};
 
@@ -28,7 +28,7 @@ impl Sim {
     /// `keep_landed`).
     pub fn contents(&self, id: u64) -> Option<Vec<Carried>> {
         let deltas = self.decode_frame_delta(id)?;
-        let carried = |(writer, sequence, place, content): (&Writer, u32, &Place, &Content)| Carried {
+        let carried = |(writer, sequence, place, content): (&Writer, u32, &EntryKey, &Content)| Carried {
             writer: writer.clone(),
             sequence,
             key: place.key().to_owned(),
@@ -56,7 +56,7 @@ impl Sim {
         if !kind.is_payload() {
             return Some(None);
         }
-        let frame = wire::decode_frame::<Question, Delta>(frame?, Codec::Postcard).ok()?;
+        let frame = wire::decode_frame::<SyncRequest, Delta>(frame?, Codec::Postcard).ok()?;
         match frame?.message {
             Message::Rumor { delta } => Some(Some(delta)),
             Message::Delta { delta, .. } => Some(delta),
@@ -65,7 +65,7 @@ impl Sim {
     }
 }
 
-fn describe_write(place: &Place, content: &Content) -> String {
+fn describe_write(place: &EntryKey, content: &Content) -> String {
     let element = place.element().map(|element| element.to_json());
     match (content, element) {
         (Content::Value(value), _) => format!("= {}", value.to_json()),

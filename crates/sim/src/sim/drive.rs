@@ -4,12 +4,12 @@
 use super::{RefusedCondition, Sim, StuckTimer};
 use crate::host::{BACKLOG_MAX, QueuedInput};
 use crate::network::{FrameInFlight, FrameMetadata, LinkEnd};
-use crate::queue::{CloseReason, Scheduled};
+use crate::queue::{CloseCause, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
-use rumormill_core::event::{Event, Fate, TraceEvent};
+use rumormill_core::event::{DropReason, Event, TraceEvent};
 use rumormill_core::transport::PROGRESS_INTERVAL;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, Codec, Duration, Input, LinkId, Output};
 
 /// Minimum time between two timeouts of a node. A deadline in the past fires this much later, so that
@@ -41,7 +41,7 @@ impl Sim {
                 }
             }
             Scheduled::Broken { link, end, why } => {
-                let reason = if why == CloseReason::Reset { RESET } else { TIMED_OUT };
+                let reason = if why == CloseCause::Reset { RESET } else { TIMED_OUT };
                 let notified = self.connections.close_broken_end((link, end, why), self.now, &mut self.queue);
                 if let Some((end, refusal)) = notified {
                     self.report_link_down(end, refusal, reason);
@@ -95,8 +95,8 @@ impl Sim {
             };
             match output {
                 Output::Event(Event::Stopped) => {
-                    let left_behind = engine.left_behind();
-                    self.hosts[node].unreplicated_keys_at_leave = left_behind;
+                    let unreplicated_keys = engine.unreplicated_keys();
+                    self.hosts[node].unreplicated_keys_at_leave = unreplicated_keys;
                     self.record_trace_event(node, TraceEvent::Node(Event::Stopped));
                     return self.stop_node(node);
                 }
@@ -195,9 +195,9 @@ impl Sim {
         self.totals.messages += 1;
         self.totals.payload_messages += u64::from(metadata.kind.is_payload());
         self.totals.bytes += frame.len() as u64;
-        let tally = &mut self.sent_by_kind_and_cause[metadata.kind as usize][metadata.cause as usize];
-        tally.messages += 1;
-        tally.bytes += frame.len() as u64;
+        let traffic = &mut self.sent_by_kind_and_cause[metadata.kind as usize][metadata.cause as usize];
+        traffic.messages += 1;
+        traffic.bytes += frame.len() as u64;
         let Some(sent) = self.connections.send(at, metadata, frame, self.now, &mut self.queue) else {
             return true;
         };
@@ -271,7 +271,7 @@ impl Sim {
     fn report_link_down(
         &mut self,
         end: LinkEnd,
-        refusal: Option<Refusal>,
+        refusal: Option<CloseReason>,
         (failure, reason): (LinkFailure, &'static str),
     ) {
         let link = end.id;
@@ -316,7 +316,7 @@ impl Sim {
     }
 
     /// Records a frame that did not reach its engine.
-    pub(super) fn record_lost_frame(&mut self, flight: &FrameInFlight, fate: Fate) {
+    pub(super) fn record_lost_frame(&mut self, flight: &FrameInFlight, fate: DropReason) {
         let FrameMetadata { message_number, kind, .. } = flight.metadata;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         // A lost duplicate is not counted, because it is an extra copy that the network made and no node

@@ -4,7 +4,7 @@ use super::Sim;
 use crate::act_error::ActError;
 use crate::host::QueuedInput;
 use crate::queue::Scheduled;
-use rumormill_core::event::{Fate, TraceEvent};
+use rumormill_core::event::{DropReason, TraceEvent};
 use rumormill_core::{Duration, Input, Tuning};
 
 impl Sim {
@@ -61,7 +61,7 @@ impl Sim {
                 QueuedInput::Dialed { link } => {
                     self.connections.respond_to_dial(link, None, self.now, &mut self.queue)
                 }
-                QueuedInput::Frame(flight, _) => self.record_lost_frame(&flight, Fate::Gone),
+                QueuedInput::Frame(flight, _) => self.record_lost_frame(&flight, DropReason::Gone),
                 QueuedInput::Input(_) | QueuedInput::Tune(_) => {}
             }
         }

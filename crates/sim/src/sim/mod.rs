@@ -32,8 +32,8 @@ use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Tim
 use crate::trace::Tracer;
 use crate::watch::Watch;
 use rumormill_core::config::BatchSize;
-use rumormill_core::engine::{Due, Tally};
-use rumormill_core::event::Fate;
+use rumormill_core::engine::{Due, TrafficCounters};
+use rumormill_core::event::DropReason;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{
     Cause, Duration, Engine, Generation, Instant, Member, MemberMap, Members, MessageKind, NodeId, State,
@@ -119,7 +119,7 @@ pub struct InFlight {
     pub arrives_at: Instant,
     /// The reason why the frame is lost, or `None` if it is not. `Sim::in_flight` lists a lost frame until
     /// `arrives_at`.
-    pub lost: Option<Fate>,
+    pub lost: Option<DropReason>,
 }
 
 impl InFlight {
@@ -180,7 +180,7 @@ pub struct Sim {
     propagation_steps: Vec<Step>,
     propagation_steps_max: u32,
     totals: Totals,
-    sent_by_kind_and_cause: Box<[[Tally; CAUSES]; KINDS]>,
+    sent_by_kind_and_cause: Box<[[TrafficCounters; CAUSES]; KINDS]>,
     payloads_in_flight: u32,
     /// The first node whose timer kept firing without making progress, and the kind of that timer.
     first_stuck_timer: Option<StuckTimer>,
@@ -247,7 +247,7 @@ impl Sim {
             propagation_steps: Vec::new(),
             propagation_steps_max: 0,
             totals: Totals::default(),
-            sent_by_kind_and_cause: Box::new([[Tally::default(); CAUSES]; KINDS]),
+            sent_by_kind_and_cause: Box::new([[TrafficCounters::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
             first_stuck_timer: None,
             conditions,
@@ -448,8 +448,7 @@ impl Sim {
 
     /// Returns the sorted pairs (sender, receiver) for which traffic was cut individually. Pairs that are
     /// separated only by a partition are not included. A path that is cut in both directions appears twice.
-    #[doc(alias = "blocked_paths")]
-    pub fn cut_ways(&self) -> impl Iterator<Item = (u32, u32)> {
+    pub fn blocked_paths(&self) -> impl Iterator<Item = (u32, u32)> {
         self.connections.paths.directed_cuts()
     }
 
@@ -489,7 +488,7 @@ impl Sim {
 
     /// Returns `true` if the node has the latest write.
     pub fn has_latest(&self, node: u32) -> bool {
-        self.latest().is_some_and(|watch| watch.learned(node).is_some())
+        self.latest().is_some_and(|watch| watch.delivery(node).is_some())
     }
 
     /// Returns the number of running nodes.
@@ -504,22 +503,20 @@ impl Sim {
 
     /// Returns the number and total size of the messages that all nodes have sent with the given kind and
     /// cause.
-    pub fn sent(&self, kind: MessageKind, cause: Cause) -> Tally {
+    pub fn sent(&self, kind: MessageKind, cause: Cause) -> TrafficCounters {
         self.sent_by_kind_and_cause[kind as usize][cause as usize]
     }
 
     /// Returns the number and total size of the messages of the given kind that all nodes have sent.
-    pub fn sent_of_kind(&self, kind: MessageKind) -> Tally {
-        self.sent_by_kind_and_cause[kind as usize].iter().fold(Tally::default(), |sum, tally| Tally {
-            messages: sum.messages + tally.messages,
-            bytes: sum.bytes + tally.bytes,
+    pub fn sent_of_kind(&self, kind: MessageKind) -> TrafficCounters {
+        self.sent_by_kind_and_cause[kind as usize].iter().fold(TrafficCounters::default(), |sum, traffic| {
+            TrafficCounters { messages: sum.messages + traffic.messages, bytes: sum.bytes + traffic.bytes }
         })
     }
 
     /// Returns `true` if a rumor or delta is in flight, or is waiting to be sent at any node.
-    #[doc(alias = "has_pending_payload")]
-    pub fn owes_payload(&self) -> bool {
-        self.payloads_in_flight > 0 || self.running_engines().any(|engine| engine.owes_payload())
+    pub fn has_pending_data(&self) -> bool {
+        self.payloads_in_flight > 0 || self.running_engines().any(|engine| engine.has_pending_data())
     }
 
     fn running_engines(&self) -> impl Iterator<Item = &Engine<Store>> {

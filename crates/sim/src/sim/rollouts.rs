@@ -191,7 +191,7 @@ impl Sim {
 
     fn running_members(&self, node: u32) -> Vec<NodeId> {
         let engine = self.hosts[node].engine.as_ref().expect("the node is ready");
-        let running = engine.members().iter().filter(|member| !member.status.is_gone());
+        let running = engine.members().iter().filter(|member| !member.status.is_inactive());
         running.map(|member| member.id.clone()).collect()
     }
 

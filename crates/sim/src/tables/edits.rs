@@ -29,8 +29,9 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
         let edit = Act::Set { node, key: "shared".into(), value: node.into() };
         sim.apply(edit).expect("all nodes are running and the value is valid");
     }
-    let took =
-        run_until_true(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
+    let took = run_until_true(&mut sim, Duration::from_secs(300), |sim| {
+        sim.is_converged() && !sim.has_pending_data()
+    });
     // Include the remaining messages of rounds that started before convergence.
     sim.run_until(sim.now() + Duration::from_secs(5), u32::MAX);
     Settled { messages: traffic_since(traffic_caused_by_writes(&sim), before).messages, took }

@@ -40,8 +40,8 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
         sim.apply(write).expect("the node is running and the value is valid");
         sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
         let watch = sim.latest().expect("there was a write");
-        let learned = watch.iter().flatten().filter(|learned| learned.hops > 0);
-        far.took.extend(learned.map(|learned| learned.at.since(watch.at)));
+        let delivery = watch.iter().flatten().filter(|delivery| delivery.hops > 0);
+        far.took.extend(delivery.map(|delivery| delivery.at.since(watch.at)));
         let trace = sim.take_trace();
         let sent = trace.iter().filter_map(payload_sender_and_receiver).map(|(from, to)| {
             let is_in_part = |id| sim.index_of(id).is_some_and(|index| index < part);

@@ -24,7 +24,7 @@ mod steady;
 use crate::sim::Sim;
 use crate::steady::WRITE_MESSAGE_KINDS;
 use rumormill_core::Duration;
-use rumormill_core::engine::Tally;
+use rumormill_core::engine::TrafficCounters;
 use std::fmt::Write;
 
 /// A function that runs the simulations of one row and returns one cell per column.
@@ -100,14 +100,18 @@ fn append_markdown_row<'a>(page: &mut String, cells: impl Iterator<Item = &'a st
 
 /// Returns the number and size of all messages sent so far whose kind is in `WRITE_MESSAGE_KINDS`, the kinds that writes
 /// add to an idle cluster's traffic.
-fn traffic_caused_by_writes(sim: &Sim) -> Tally {
-    WRITE_MESSAGE_KINDS.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| {
-        Tally { messages: sum.messages + tally.messages, bytes: sum.bytes + tally.bytes }
-    })
+fn traffic_caused_by_writes(sim: &Sim) -> TrafficCounters {
+    WRITE_MESSAGE_KINDS.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(
+        TrafficCounters::default(),
+        |sum, traffic| TrafficCounters {
+            messages: sum.messages + traffic.messages,
+            bytes: sum.bytes + traffic.bytes,
+        },
+    )
 }
 
-fn traffic_since(now: Tally, before: Tally) -> Tally {
-    Tally { messages: now.messages - before.messages, bytes: now.bytes - before.bytes }
+fn traffic_since(now: TrafficCounters, before: TrafficCounters) -> TrafficCounters {
+    TrafficCounters { messages: now.messages - before.messages, bytes: now.bytes - before.bytes }
 }
 
 /// Runs the simulation until `holds` returns `true`, checking every 2 ms. Returns the elapsed simulated time,

@@ -72,11 +72,11 @@ fn measure_membership_change(nodes: u32, change: MembershipChange) -> Membership
         sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
         let watch = sim.latest().expect("there was a write");
         let stay = (0..nodes).filter(|node| node % 10 != 5);
-        for learned in stay.filter_map(|node| watch.learned(node)).filter(|learned| learned.hops > 0) {
+        for delivery in stay.filter_map(|node| watch.delivery(node)).filter(|delivery| delivery.hops > 0) {
             cost.write_deliveries += 1;
             cost.deliveries_by_repair +=
-                u64::from(learned.by.is_some_and(|(kind, _)| kind == MessageKind::Delta));
-            cost.write_latency_max = cost.write_latency_max.max(learned.at.since(watch.at));
+                u64::from(delivery.by.is_some_and(|(kind, _)| kind == MessageKind::Delta));
+            cost.write_latency_max = cost.write_latency_max.max(delivery.at.since(watch.at));
         }
     }
     let after = sim.sent_of_kind(MessageKind::Members);

@@ -102,7 +102,7 @@ fn leaving_node_hands_off_10_mb_within_its_time_limit() {
     within(&mut sim, 1_000, "joined", all_alive);
     apply(&mut sim, Act::Leave { node: 0 });
     within(&mut sim, 3_000, "left", |sim| status_at(sim, 0, 0) == Some(Status::Left));
-    assert_eq!(engine(&sim, 0).left_behind(), 0);
+    assert_eq!(engine(&sim, 0).unreplicated_keys(), 0);
 }
 
 #[test]

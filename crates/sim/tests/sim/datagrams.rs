@@ -66,20 +66,20 @@ fn link_delay_does_not_affect_other_links() {
     let network = Network { latency, ..Network::default() };
     let mut sim = start(Scenario { nodes: 3, tuning, network, ..Scenario::default() });
     run_for(&mut sim, 1_000);
-    let learned = |sim: &mut Sim| {
+    let delivery = |sim: &mut Sim| {
         set(sim, 0, "color", sim.now().as_micros());
         within(sim, 2_000, "informed", |sim| sim.informed() == 3);
         let watch = sim.latest().expect("there was a write");
-        [1, 2].map(|node| watch.learned(node).expect("the node has the write").at.since(watch.at))
+        [1, 2].map(|node| watch.delivery(node).expect("the node has the write").at.since(watch.at))
     };
-    assert_eq!(learned(&mut sim), [ms(10), ms(10)]);
+    assert_eq!(delivery(&mut sim), [ms(10), ms(10)]);
     apply(&mut sim, Act::DelayLink { a: 1, b: 0, latency: Some(Latency::Fixed(ms(300))) });
-    let [far, near] = learned(&mut sim);
+    let [far, near] = delivery(&mut sim);
     assert_eq!(near, ms(10));
     assert!(far > ms(10), "expected a delay, directly or through node 2: {far}");
     apply(&mut sim, Act::DelayLink { a: 0, b: 1, latency: None });
     run_for(&mut sim, 1_000);
-    assert_eq!(learned(&mut sim), [ms(10), ms(10)]);
+    assert_eq!(delivery(&mut sim), [ms(10), ms(10)]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn delete(sim: &mut Sim, node: u32, key: &str) {
 }
 
 fn deletes(sim: &Sim) -> usize {
-    engines(sim).map(|engine| engine.state().deletes()).sum()
+    engines(sim).map(|engine| engine.state().tombstone_count()).sum()
 }
 
 /// Keys are deleted on both sides of a partition. Crashed and partitioned members then return with values

@@ -19,19 +19,19 @@ fn delivery_path_lists_every_hop_from_the_writer() {
         within(&mut sim, 20_000, "informed", |sim| sim.informed() == 30);
         // Restart the writer and some forwarding nodes, with or without their data.
         for (node, data) in [(4, false), (5, true), (6, false), (0, false), (1, true), (4, false)] {
-            let learned = |sim: &Sim| sim.latest().and_then(|watch| watch.learned(node));
-            let kept = if data { learned(&sim) } else { None };
+            let delivery = |sim: &Sim| sim.latest().and_then(|watch| watch.delivery(node));
+            let kept = if data { delivery(&sim) } else { None };
             apply(&mut sim, Act::Crash { node });
             run_for(&mut sim, 100);
             apply(&mut sim, Act::Restart { node, data, moved: false });
-            assert_eq!(learned(&sim), kept);
+            assert_eq!(delivery(&sim), kept);
             within(&mut sim, 60_000, "informed again", |sim| sim.informed() == 30);
         }
         let watch = sim.latest().expect("there was a write");
         for node in 0..30 {
             let path = watch.path(node);
-            let learned = watch.learned(node).expect("all are informed");
-            assert_eq!((path[0].0, path.len() as u32), (4, learned.hops + 1), "{strategy} {node}");
+            let delivery = watch.delivery(node).expect("all are informed");
+            assert_eq!((path[0].0, path.len() as u32), (4, delivery.hops + 1), "{strategy} {node}");
             for pair in path.windows(2) {
                 assert!(pair[1].1.from == pair[0].0);
                 assert!(pair[0].1.at < pair[1].1.at);
@@ -129,8 +129,8 @@ fn each_delivery_of_a_write_is_recorded_with_traffic_totals() {
     assert_eq!(steps.iter().map(|step| step.informed).collect::<Vec<_>>(), (2..=20).collect::<Vec<_>>());
     assert!(steps.iter().all(|step| step.up == 20));
     assert!(steps.is_sorted_by_key(|step| step.at));
-    let learned = sim.latest().expect("there was a write").iter().flatten().map(|learned| learned.at);
-    assert_eq!(steps.last().map(|step| step.at), learned.max());
+    let delivery = sim.latest().expect("there was a write").iter().flatten().map(|delivery| delivery.at);
+    assert_eq!(steps.last().map(|step| step.at), delivery.max());
     let last = steps.last().expect("there are steps").totals;
     let arrived = last.payload_arrived - before.payload_arrived;
     assert!((19..=last.payload_messages - before.payload_messages).contains(&arrived), "{arrived}");

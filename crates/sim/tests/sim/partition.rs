@@ -145,7 +145,7 @@ fn frames_in_flight_across_a_partition_are_marked_lost() {
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     for frame in under_way {
         let now = sim.in_flight().find(|now| now.id == frame.id).expect("a lost frame stays listed");
-        assert_eq!(now.lost, Some(rumormill_core::event::Fate::Cut));
+        assert_eq!(now.lost, Some(rumormill_core::event::DropReason::Cut));
         assert_eq!(now.arrives_at, frame.arrives_at);
     }
     run_for(&mut sim, 1_000);

@@ -18,8 +18,8 @@ fn slow_node_handles_inputs_late_and_in_order() {
     });
     let lag = sim.latest().map(|watch| watch.at).expect("there was a write");
     within(&mut sim, 2_000, "informed", |sim| sim.informed() == 4);
-    let learned = sim.latest().and_then(|watch| watch.learned(3)).expect("the node has the write");
-    assert!(learned.at.since(lag) >= ms(210), "{:?}", learned.at.since(lag));
+    let delivery = sim.latest().and_then(|watch| watch.delivery(3)).expect("the node has the write");
+    assert!(delivery.at.since(lag) >= ms(210), "{:?}", delivery.at.since(lag));
     assert!(counter_is(&sim, 40));
     run_for(&mut sim, 20_000);
     assert!(all_alive(&sim), "a slow node must stay alive");
@@ -76,7 +76,7 @@ fn crash_of_a_paused_node_drops_its_queued_frames() {
     apply(&mut sim, Act::Restart { node: 2, data: true, moved: false });
     assert!(!sim.node(2).paused);
     within(&mut sim, 10_000, "counted", |sim| counter_is(sim, 10));
-    within(&mut sim, 10_000, "quiet", |sim| !sim.owes_payload());
+    within(&mut sim, 10_000, "quiet", |sim| !sim.has_pending_data());
 }
 
 /// A process that stops reading applies backpressure to its senders, so the data queued for it is limited by

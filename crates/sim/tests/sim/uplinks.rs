@@ -124,7 +124,7 @@ fn handoff_continues_while_a_frame_is_arriving_at_either_kind_of_peer() {
         run_for(&mut sim, 2_900);
         assert_eq!(status_at(&sim, 0, 0), Some(Status::Leaving));
         within(&mut sim, 1_000, "left", |sim| status_at(sim, 0, 0) == Some(Status::Left));
-        assert_eq!(engine(&sim, 0).left_behind(), 0);
+        assert_eq!(engine(&sim, 0).unreplicated_keys(), 0);
     }
 }
 

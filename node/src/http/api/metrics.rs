@@ -15,7 +15,7 @@ use prometheus::{
 };
 use rumormill_agent::convert::VERSION;
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_core::engine::{SyncState, Tally};
+use rumormill_core::engine::{SyncState, TrafficCounters};
 use rumormill_core::{CloseCode, MessageKind, State as _, Status};
 use std::time::SystemTime;
 
@@ -44,10 +44,10 @@ fn render_metrics(
     page.add_rollout_metrics(driver)?;
     let engine = driver.engine();
     let stats = engine.stats();
-    let directions = |tally: fn(Tally) -> u64| {
+    let directions = |traffic: fn(TrafficCounters) -> u64| {
         MessageKind::ALL.into_iter().flat_map(move |kind| {
-            let sent = tally(stats.sent(kind));
-            let received = tally(stats.received(kind));
+            let sent = traffic(stats.sent(kind));
+            let received = traffic(stats.received(kind));
             [([kind.as_str(), "sent"], sent), ([kind.as_str(), "received"], received)]
         })
     };
@@ -144,7 +144,7 @@ fn render_metrics(
     page.add_counter(
         "store_mended_total",
         "Values rewritten because a peer had lost them. A value above 0 indicates a bug or faulty memory.",
-        engine.state().mended(),
+        engine.state().restored_value_count(),
     )?;
     page.add_gauge(
         "store_version",

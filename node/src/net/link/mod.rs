@@ -23,7 +23,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, SinkExt, Stream};
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::transport::CONTROL_FRAMES_MAX;
-use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
+use rumormill_core::wire::{CloseReason, FRAME_BYTES_MAX};
 use rumormill_core::{Address, CloseCode, Codec, LinkId};
 use std::borrow::Cow;
 use std::future::poll_fn;
@@ -57,11 +57,11 @@ pub(crate) enum LinkEvent {
     /// A frame is arriving slowly.
     Progress { link: LinkId },
     /// The peer violated the transport protocol.
-    Broke { link: LinkId, refusal: Refusal },
+    Broke { link: LinkId, refusal: CloseReason },
     /// The given number of frames were written to the socket.
     Sent { link: LinkId, frames: u16 },
     /// The peer closed the link with a Rumormill close code.
-    Closed { link: LinkId, refusal: Refusal },
+    Closed { link: LinkId, refusal: CloseReason },
     /// The link failed or was closed without a request from this node.
     Down {
         link: LinkId,
@@ -77,14 +77,14 @@ pub(crate) struct LinkCommands {
     /// The send queue.
     pub(crate) outgoing_frames: mpsc::Sender<Bytes>,
     /// Requests that the task flush the queue and close the link.
-    pub(crate) close_request: oneshot::Sender<Refusal>,
+    pub(crate) close_request: oneshot::Sender<CloseReason>,
 }
 
 /// The receiving side of [`LinkCommands`].
 #[derive(Debug)]
 pub(crate) struct LinkInbox {
     pub(crate) outgoing_frames: mpsc::Receiver<Bytes>,
-    pub(crate) close_request: oneshot::Receiver<Refusal>,
+    pub(crate) close_request: oneshot::Receiver<CloseReason>,
 }
 
 /// The channels between a driver and the task of one of its links.
@@ -194,11 +194,11 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
 
 /// The result of polling a link.
 enum LinkStep {
-    Received(Result<Bytes, Refusal>),
+    Received(Result<Bytes, CloseReason>),
     Progress,
     Sent(u16),
     /// The driver requested a close.
-    Close(Refusal),
+    Close(CloseReason),
     /// The driver has stopped.
     Abandoned,
     /// The peer closed the link.
@@ -297,10 +297,10 @@ async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
     mut socket: WebSocketStream<T>,
     mut fragmenter: Fragmenter,
     mut inbox: LinkInbox,
-    refusal: Option<Refusal>,
+    refusal: Option<CloseReason>,
 ) {
     let closing = async {
-        if let Some(Refusal { code, reason }) = refusal {
+        if let Some(CloseReason { code, reason }) = refusal {
             loop {
                 while let Some(fragment) = fragmenter.next_fragment() {
                     socket.feed(fragment).await.ok()?;
@@ -323,8 +323,8 @@ async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
     let _ = timeout(CLOSE_TIMEOUT, closing).await;
 }
 
-fn wrong_frame_type(codec: Codec) -> Refusal {
-    Refusal::new(
+fn wrong_frame_type(codec: Codec) -> CloseReason {
+    CloseReason::new(
         CloseCode::Malformed,
         match codec {
             Codec::Postcard => "a text frame, but rumormill.v1 is binary",
@@ -333,16 +333,16 @@ fn wrong_frame_type(codec: Codec) -> Refusal {
     )
 }
 
-fn frame_too_large(error: &CapacityError) -> Refusal {
+fn frame_too_large(error: &CapacityError) -> CloseReason {
     let largest = match error {
         CapacityError::MessageTooLong { max_size, .. } => *max_size,
         CapacityError::TooManyHeaders => FRAME_BYTES_MAX,
     };
-    Refusal::new(CloseCode::TooLarge, format!("a frame of more than {largest} bytes"))
+    CloseReason::new(CloseCode::TooLarge, format!("a frame of more than {largest} bytes"))
 }
 
-fn malformed_frame(what: &str) -> Refusal {
-    Refusal::new(CloseCode::Malformed, format!("not a WebSocket frame: {what}"))
+fn malformed_frame(what: &str) -> CloseReason {
+    CloseReason::new(CloseCode::Malformed, format!("not a WebSocket frame: {what}"))
 }
 
 fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
@@ -352,7 +352,7 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
     };
     let number = u16::from(code);
     match CloseCode::from_number(number) {
-        Some(code) => LinkEvent::Closed { link, refusal: Refusal::new(code, reason.as_str().to_owned()) },
+        Some(code) => LinkEvent::Closed { link, refusal: CloseReason::new(code, reason.as_str().to_owned()) },
         None => {
             let reason = format!("closed by the peer: {reason} ({number})").into();
             LinkEvent::Down { link, failure: None, reason, rejection: None }

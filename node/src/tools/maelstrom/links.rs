@@ -5,7 +5,7 @@
 //! does not retransmit, because the engine recovers from loss.
 
 use crate::observability::log;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Output, Store};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -102,7 +102,7 @@ impl VirtualLinks {
                         engine.handle(
                             match code {
                                 Some(code) => {
-                                    Input::LinkClosed { link: id, refusal: Refusal::new(code, reason) }
+                                    Input::LinkClosed { link: id, refusal: CloseReason::new(code, reason) }
                                 }
                                 None => Input::LinkDown { link: id, reason: reason.into() },
                             },

@@ -45,7 +45,7 @@ async fn native_values_are_read_as_text_and_only_registers_are_overwritten() {
     node.set("text", "a \"b\"").await.expect("a write");
     node.set("json", json!({ "a": [1, null] })).await.expect("a write");
     node.increment("counter", -3).await.expect("a write");
-    node.put("multi", "x").await.expect("a write");
+    node.set_multi_value("multi", "x").await.expect("a write");
     for element in ["b", "a"] {
         node.set_add("set", element).await.expect("a write");
     }

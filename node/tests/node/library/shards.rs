@@ -107,5 +107,5 @@ async fn node_that_has_lost_its_name_owns_no_shard() {
     tokio::spawn(async move { joiner.join(&first.url()).await });
     let lost = watched.wait_for(|shards| !shards.is_local(0));
     timeout(LIMIT, lost).await.expect("in time").expect("a last assignment");
-    assert!(matches!(second.left().await, ExitReason::NameTaken { .. }));
+    assert!(matches!(second.exited().await, ExitReason::NameTaken { .. }));
 }

@@ -59,7 +59,7 @@ fn merge_error<T: std::fmt::Debug>(result: Result<T, ValueError>) -> MergeError 
 #[ignore = "second tier"]
 async fn set_converges_under_random_partitions_and_restarts() {
     for seed in 0..10 {
-        let cluster = Cluster::builder().seed(seed).persistent(true).start(4).await;
+        let cluster = Cluster::builder().random_seed(seed).persistent(true).start(4).await;
         let mut rng = Rng::new(seed);
         let mut expected = TwoPhaseSet::default();
         let mut samples = Vec::new();
@@ -300,7 +300,7 @@ async fn update_without_a_change_keeps_concurrent_values_but_discards_unknown_fi
     users.update(|set| set.added.insert(0)).await.expect("update");
     assert_eq!(node.get("users").await, Ok(Some(json!([{ "added": [0] }, { "added": [1] }]))));
 
-    node.put("users", json!({ "added": [0], "retired": 1 })).await.expect("put");
+    node.set_multi_value("users", json!({ "added": [0], "retired": 1 })).await.expect("put");
     users.update(|_| ()).await.expect("update");
     assert_eq!(node.get("users").await, Ok(Some(json!([{ "added": [0] }]))));
 }

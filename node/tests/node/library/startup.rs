@@ -160,7 +160,7 @@ async fn short_job_hands_off_its_write_over_a_distant_link() {
         let job = cluster.add_node();
         job.set("result", 1).await.expect("set");
         job.leave().await.expect("the node leaves");
-        assert_eq!(job.left_behind().await, Ok(0));
+        assert_eq!(job.unreplicated_keys().await, Ok(0));
         job.shutdown().await;
         tokio::time::sleep(Duration::from_secs(10)).await;
         assert_eq!(cluster.node(0).get("result").await, Ok(Some(json!(1))));

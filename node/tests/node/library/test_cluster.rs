@@ -32,7 +32,7 @@ fn partition_ttl_and_crash_need_no_socket() {
 /// Returns the events of all nodes, with their times, and the final entries.
 fn record_run(cluster_seed: u64) -> String {
     runtime_without_sockets().block_on(async {
-        let cluster = Cluster::builder().seed(cluster_seed).persistent(true).start(4).await;
+        let cluster = Cluster::builder().random_seed(cluster_seed).persistent(true).start(4).await;
         let mut rng = Rng::new(7);
         for step in 0..40 {
             apply_random_fault(&cluster, &mut rng).await;
@@ -137,7 +137,7 @@ async fn nodes_can_leave_join_late_and_have_their_own_settings() {
     cluster.converged().await;
     assert_eq!(statuses(&late).await, [Status::Alive; 4]);
     drop(cluster);
-    late.left().await;
+    late.exited().await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use super::data::{PEER, data_directory};
 use rumormill_agent::rate_limit::{RateTable, UserHash};
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Generation, Instant, NodeId, Writer};
-use rumormill_disk::{Disk, Folder};
+use rumormill_disk::{Disk, LockedDirectory};
 use rumormill_node::{Node, RateDecision};
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ async fn shared_value_merges_both_versions_and_accepts_updates() {
 fn rate_limit_continues_from_the_counts_of_both_nodes() {
     for (directory, written_us) in RELEASES {
         let path = data_directory(directory, "rate");
-        let folder = Folder::take(&path).expect("the directory is not locked");
+        let folder = LockedDirectory::take(&path).expect("the directory is not locked");
         let writer = Writer { node: NodeId::new("keeper").expect("a valid name"), generation: Generation(1) };
         let opened = Disk::open(folder, "rumormill", writer, Limits::default()).expect("the database opens");
         let written = Instant::from_micros(written_us);

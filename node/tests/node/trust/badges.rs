@@ -100,13 +100,13 @@ async fn badge_is_valid_while_any_signing_key_is_active() {
     assert!(why.contains("badge"), "{code}: {why}");
 
     let before = badge(&node, &old).await;
-    node.exchange_keys(&keys(&[&new, &old])).await.expect("the node has a key");
+    node.rotate_keys(&keys(&[&new, &old])).await.expect("the node has a key");
     let during = badge(&node, &new).await;
     for badge in [&before, &during] {
         let _page = connect_as(&node, &new, badge, name(badge), 1).await;
         wait_for_link(&node, &name(badge)).await;
     }
-    node.exchange_keys(&keys(&[&new])).await.expect("the node has a key");
+    node.rotate_keys(&keys(&[&new])).await.expect("the node has a key");
     let _page = connect_as(&node, &new, &during, name(&during), 2).await;
     wait_for_link(&node, &name(&during)).await;
     let (code, _) = connect_as(&node, &new, &before, name(&before), 2).await.closed().await;

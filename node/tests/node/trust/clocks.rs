@@ -2,7 +2,7 @@ use crate::support::{CLUSTER, check_problem, node, request};
 use rumormill_api::Role;
 use rumormill_core::store::{self, Limits, Value};
 use rumormill_core::{Duration, Generation, Instant, NodeId, Writer};
-use rumormill_disk::{Disk, Folder};
+use rumormill_disk::{Disk, LockedDirectory};
 use rumormill_node::trust::{Key, Keys, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId};
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::path::Path;
 fn save_revocation(directory: &Path, token: &TokenId) {
     let _ = fs::remove_dir_all(directory);
     fs::create_dir_all(directory).expect("failed to create the directory");
-    let folder = Folder::take(directory).expect("the directory is not locked");
+    let folder = LockedDirectory::take(directory).expect("the directory is not locked");
     let writer = Writer { node: NodeId::new("board").expect("a valid name"), generation: Generation(1) };
     let mut opened = Disk::open(folder, CLUSTER, writer, Limits::default()).expect("the database opens");
     let key = store::Key::new(&format!("{REVOKED_PREFIX}{token}")).expect("a valid key");

@@ -27,7 +27,7 @@ use rumormill_api::{Role, SetBody, SetKind};
 use rumormill_core::{Codec, Status};
 use rumormill_node::NodeHandle;
 use rumormill_node::client::{Client, ClientError};
-use rumormill_node::trust::{ExchangeError, Key, Keys};
+use rumormill_node::trust::{Key, Keys, RotateKeysError};
 use rustls::HandshakeKind;
 use rustls::version::{TLS12, TLS13};
 use serde_json::json;
@@ -119,15 +119,15 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
         count
     });
     for node in &nodes {
-        node.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
+        node.rotate_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     }
     let back = node("n10").keys(old.clone()).join(nodes[3].url()).start().await.expect("the node starts");
     holds(&nodes[0], back.id(), Status::Alive).await;
-    back.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
+    back.rotate_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     nodes.push(back);
     for keys in [keys(&[&new, &old]), keys(&[&new])] {
         for node in &nodes {
-            node.exchange_keys(&keys).await.expect("the node has a key");
+            node.rotate_keys(&keys).await.expect("the node has a key");
         }
     }
     stop.send(()).expect("it writes");
@@ -149,19 +149,19 @@ async fn removing_a_key_closes_its_connections() {
     let client = Client::new(&first.url()).expect("a URL").with_keys(&old.clone().into(), CLUSTER);
     let mut watch = client.watch("", None).await.expect("the client has the key");
 
-    first.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
+    first.rotate_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     first.set("k", 1).await.expect("set");
     assert!(matches!(watch.next().await, Ok(Some(_))), "the watch continues while its key is active");
-    first.exchange_keys(&new.clone().into()).await.expect("the node has a key");
+    first.rotate_keys(&new.clone().into()).await.expect("the node has a key");
     let ended = timeout(Duration::from_secs(2), async { while let Ok(Some(_)) = watch.next().await {} });
     ended.await.expect("the watch ends with its key");
     holds(&first, second.id(), Status::Down).await;
 
-    second.exchange_keys(&new.into()).await.expect("the node has a key");
+    second.rotate_keys(&new.into()).await.expect("the node has a key");
     first.set("k", 2).await.expect("set");
     all_read(&[second], "k", &json!(2)).await;
     let keyless = node("keyless").start().await.expect("the node starts");
-    assert_eq!(keyless.exchange_keys(&old.into()).await, Err(ExchangeError::Keyless));
+    assert_eq!(keyless.rotate_keys(&old.into()).await, Err(RotateKeysError::Keyless));
 }
 
 #[tokio::test]

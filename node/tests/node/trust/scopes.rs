@@ -113,7 +113,7 @@ impl Fixture {
 
     async fn follow(&self, path: &str, after: Option<&str>) -> WatchStream {
         let client = Client::new(&self.nodes[0].url()).expect("a URL").with_token(&self.token);
-        client.expect("a token").follow(path, after).await.expect("the stream opens")
+        client.expect("a token").subscribe(path, after).await.expect("the stream opens")
     }
 }
 

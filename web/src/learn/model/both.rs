@@ -56,7 +56,7 @@ fn busiest_forwarder(run: &Run) -> u32 {
     trial.run_until(trial.now() + Duration::from_secs(1), u32::MAX);
     let write = trial.latest().expect("the trial has a write");
     let recipient_count = |sender: &u32| {
-        (0..NODES).filter(|node| write.learned(*node).is_some_and(|learned| learned.from == *sender)).count()
+        (0..NODES).filter(|node| write.delivery(*node).is_some_and(|learned| learned.from == *sender)).count()
     };
     (1..NODES).max_by_key(recipient_count).expect("the cluster has several nodes")
 }

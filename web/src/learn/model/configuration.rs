@@ -71,7 +71,7 @@ fn values_by_age(run: &Run) -> [&'static str; 2] {
 
 /// Returns `true` if the node received the previous write before the latest one.
 fn has_replaced_value(run: &Run, node: u32) -> bool {
-    let mut writes = run.sim.watches().rev().map(|write| write.learned(node).map(|learned| learned.at));
+    let mut writes = run.sim.watches().rev().map(|write| write.delivery(node).map(|learned| learned.at));
     let latest = writes.next().flatten();
     let previous = writes.next().flatten();
     previous.zip(latest).is_some_and(|(previous, latest)| previous < latest)
@@ -109,7 +109,7 @@ fn describe(run: &Run, scene: &mut Scene) {
             stage_node.remark = if earlier == VALUES[0] { "was tea" } else { "was coffee" };
         }
         stage_node.description = format!("has “{value}”");
-        if let Some(learned) = run.sim.latest().and_then(|write| write.learned(node))
+        if let Some(learned) = run.sim.latest().and_then(|write| write.delivery(node))
             && learned.from != node
         {
             scene.trails.push(trail(learned.from, node, Color::Fresh, false));

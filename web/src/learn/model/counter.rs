@@ -64,7 +64,7 @@ fn sum(run: &Run, node: u32) -> i64 {
 
 /// Returns the node's value, as a sum if it has increments from both sides.
 fn label(run: &Run, node: u32) -> String {
-    let received = || run.sim.watches().filter(|increment| increment.learned(node).is_some());
+    let received = || run.sim.watches().filter(|increment| increment.delivery(node).is_some());
     let from_left = received().filter(|increment| is_on_left(increment.node)).count() as i64;
     let from_right = received().count() as i64 - from_left;
     let sum = sum(run, node);

@@ -21,7 +21,7 @@ impl Reach {
         let mut reach = Self::default();
         let Some(write) = run.sim.latest() else { return reach };
         for learned in
-            run.running_nodes().filter(|node| includes(*node)).filter_map(|node| write.learned(node))
+            run.running_nodes().filter(|node| includes(*node)).filter_map(|node| write.delivery(node))
         {
             reach.node_count += 1;
             reach.elapsed = reach.elapsed.max(learned.at.since(write.at));
@@ -47,7 +47,7 @@ pub(crate) fn write(node: u32) -> Act {
 pub(crate) fn describe(run: &Run, scene: &mut Scene) {
     for node in run.running_nodes() {
         let stage_node = &mut scene.nodes[node as usize];
-        let Some(learned) = run.sim.latest().and_then(|write| write.learned(node)) else {
+        let Some(learned) = run.sim.latest().and_then(|write| write.delivery(node)) else {
             stage_node.description = "lacks the write".to_owned();
             continue;
         };

@@ -7,7 +7,7 @@ use super::protocol::{
 };
 use crate::reserved::{is_reserved, visible_key_count};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, Kind,
     LinkId, NodeId, Output, State, Status, Store, Value,
@@ -51,7 +51,7 @@ pub enum Action {
     /// Send a binary frame.
     Send(LinkId, Vec<u8>),
     /// Close a socket with the given close code and reason.
-    Close(LinkId, Refusal),
+    Close(LinkId, CloseReason),
     /// Post an encoded [`Report`] to the page.
     Report(Vec<u8>),
 }
@@ -94,7 +94,8 @@ impl Machine {
                 self.input(Input::Received { link, frame: frame.into() }, now)
             }
             MachineInput::TextFrame(link) => {
-                let refusal = Refusal::new(CloseCode::Malformed, "a text frame, but rumormill.v1 is binary");
+                let refusal =
+                    CloseReason::new(CloseCode::Malformed, "a text frame, but rumormill.v1 is binary");
                 self.input(Input::Invalid { link, refusal }, now);
             }
             MachineInput::Sent(link) => self.input(Input::Sent { link }, now),
@@ -162,7 +163,9 @@ impl Machine {
                 let ttl = ttl_ms.map(Duration::from_millis);
                 (Kind::Register, engine.set(&key, value(text)?, ttl, now).map(|()| true))
             }
-            Change::Put(text) => (Kind::MultiValue, engine.put(&key, value(text)?, None, now).map(|()| true)),
+            Change::Put(text) => {
+                (Kind::MultiValue, engine.set_multi_value(&key, value(text)?, None, now).map(|()| true))
+            }
             Change::Increment(by) => (Kind::Counter, engine.increment(&key, by, None, now).map(|_| true)),
             Change::Add(text) => (Kind::Set, engine.add(&key, &value(text)?, None, now)),
             Change::Remove(text) => (Kind::Set, engine.remove(&key, &value(text)?, now)),
@@ -282,7 +285,7 @@ fn hash_name(text: &str) -> u32 {
 
 fn close_input(link: LinkId, code: u16, reason: String) -> Input {
     match (CloseCode::from_number(code), code) {
-        (Some(code), _) => Input::LinkClosed { link, refusal: Refusal::new(code, reason) },
+        (Some(code), _) => Input::LinkClosed { link, refusal: CloseReason::new(code, reason) },
         // These codes are never sent; they mean that no close code was received (RFC 6455, §7.4.1).
         (None, 1005 | 1006) => Input::LinkDown { link, reason: "the connection broke or was refused".into() },
         (None, code) => Input::LinkDown { link, reason: format!("closed: {reason} ({code})").into() },

@@ -6,7 +6,7 @@ use crate::ui::{Button, ButtonKind, Empty, IconName, Panel, close, fact_list, me
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::state::Viewer;
 use crate::viewer::panel::inspector::carried_words;
-use rumormill_core::event::Fate;
+use rumormill_core::event::DropReason;
 use yew::prelude::*;
 
 pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewAction>) -> Html {
@@ -58,10 +58,10 @@ pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewA
 fn fate(line: &MessageLine, now_us: u64) -> String {
     let arrives_us = line.flight.sent_us + u64::from(line.flight.transit_us);
     match line.fate {
-        Some(Fate::Loss) => "lost: packet loss".to_owned(),
-        Some(Fate::Cut) => "lost: partition".to_owned(),
-        Some(Fate::Gone) => "lost: link closed".to_owned(),
-        Some(Fate::Dropped) => "lost: dropped manually".to_owned(),
+        Some(DropReason::Loss) => "lost: packet loss".to_owned(),
+        Some(DropReason::Cut) => "lost: partition".to_owned(),
+        Some(DropReason::Gone) => "lost: link closed".to_owned(),
+        Some(DropReason::Dropped) => "lost: dropped manually".to_owned(),
         None if arrives_us <= now_us => ["delivered at ", &seconds(arrives_us)].concat(),
         None => ["in flight, arrives at ", &seconds(arrives_us)].concat(),
     }
@@ -91,7 +91,7 @@ mod tests {
         };
         assert_eq!(fate(&line, 5_000), "in flight, arrives at 0.010 s");
         assert_eq!(fate(&line, 10_000), "delivered at 0.010 s");
-        line.fate = Some(Fate::Cut);
+        line.fate = Some(DropReason::Cut);
         assert_eq!(fate(&line, 10_000), "lost: partition");
     }
 }

@@ -5,7 +5,7 @@
 //! send time may then be too late, but a message is never shown in flight when it was not. The same rule
 //! handles sequence numbers that are reused after a restart.
 
-use rumormill_core::event::{Event, Fate, TraceEvent};
+use rumormill_core::event::{DropReason, Event, TraceEvent};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Cause, MessageKind, NodeId, TraceRecord};
 use std::collections::{BTreeMap, VecDeque};
@@ -22,7 +22,7 @@ pub(super) struct Transfer {
     pub(super) number: u64,
     pub(super) bytes: u32,
     pub(super) writes: u32,
-    pub(super) lost: Option<Fate>,
+    pub(super) lost: Option<DropReason>,
 }
 
 /// The matched messages of a recording, in the order in which they were sent.

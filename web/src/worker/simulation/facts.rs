@@ -46,12 +46,12 @@ impl FactLog {
 
     fn collect(&mut self, sim: &Sim) {
         for watch in sim.watches() {
-            let receipts = (0..).zip(watch.iter()).filter_map(|(node, learned)| Some((node, learned?)));
-            self.receipts.extend(receipts.map(|(node, learned)| Receipt {
-                at: learned.at,
+            let receipts = (0..).zip(watch.iter()).filter_map(|(node, delivery)| Some((node, delivery?)));
+            self.receipts.extend(receipts.map(|(node, delivery)| Receipt {
+                at: delivery.at,
                 number: watch.number,
                 node,
-                from: learned.from,
+                from: delivery.from,
             }));
         }
         sort(&mut self.receipts);

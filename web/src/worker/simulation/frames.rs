@@ -127,7 +127,7 @@ fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
 }
 
 fn node_mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
-    let informed = watch.is_some_and(|watch| watch.learned(view.index).is_some());
+    let informed = watch.is_some_and(|watch| watch.delivery(view.index).is_some());
     Mark { state: state(run, view), write: informed.into() }
 }
 
@@ -154,7 +154,7 @@ fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
 }
 
 fn blocked_paths(sim: &Sim) -> Vec<Path> {
-    let ways: Set<(u32, u32)> = sim.cut_ways().collect();
+    let ways: Set<(u32, u32)> = sim.blocked_paths().collect();
     cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to))).collect()
 }
 
@@ -168,9 +168,11 @@ fn node_faults(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
     NodeFaults {
         slow_us: view.delay.as_micros(),
         ahead_us: view.clock_ahead_us,
-        cut_to: NameList::of(sim.cut_ways().filter(|(from, _)| *from == view.index).map(|(_, to)| name(to))),
+        cut_to: NameList::of(
+            sim.blocked_paths().filter(|(from, _)| *from == view.index).map(|(_, to)| name(to)),
+        ),
         cut_from: NameList::of(
-            sim.cut_ways().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from)),
+            sim.blocked_paths().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from)),
         ),
         delayed: NameList::of(sim.delayed_links().filter_map(other).map(name)),
         is_behind_nat: sim.is_behind_nat(view.index),
@@ -185,8 +187,8 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
     let latest = sim.latest();
     let complete = if informed == up { latest } else { None };
     let last_us = complete.and_then(|watch| {
-        let learned = watch.iter().flatten().map(|learned| learned.at.as_micros());
-        learned.max()
+        let arrival_times = watch.iter().flatten().map(|delivery| delivery.at.as_micros());
+        arrival_times.max()
     });
     let mut engines = sim.iter().filter_map(|view| view.engine);
     Spread {
@@ -197,7 +199,7 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         complete_us: last_us,
         hops: latest.map_or(0, |watch| watch.hops_max()),
         converged: sim.is_converged(),
-        pending: sim.owes_payload(),
+        pending: sim.has_pending_data(),
         has_anti_entropy: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),
         is_partitioned: !run.groups.is_empty(),
         paths_cut,
@@ -245,7 +247,7 @@ fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32)
 }
 
 fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
-    let learned = watch.and_then(|watch| watch.learned(view.index));
+    let delivery = watch.and_then(|watch| watch.delivery(view.index));
     Detail {
         node: view.index,
         id: view.id.clone(),
@@ -253,7 +255,7 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         state: state(run, view),
         group: run.groups.get(view.index as usize).copied(),
         faults: node_faults(&run.sim, view),
-        arrival: learned.map(|learned| Arrival { at_us: learned.at.as_micros(), hops: learned.hops }),
+        arrival: delivery.map(|delivery| Arrival { at_us: delivery.at.as_micros(), hops: delivery.hops }),
         path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
         missing_reason: watch
             .and_then(|watch| missing_write::explain(&run.sim, &run.loss_log, watch, view.index)),

@@ -6,7 +6,7 @@ use crate::format::seconds;
 use crate::protocol::diagnostics::{Explanation, Reason};
 use crate::worker::reporting::lost_how;
 use crate::worker::simulation::view_data::links;
-use rumormill_core::event::{Fate, TraceEvent};
+use rumormill_core::event::{DropReason, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
 use rumormill_sim::{InFlight, Sim, Watch};
 use std::cell::OnceCell;
@@ -17,7 +17,7 @@ struct Loss {
     from: u32,
     at: Instant,
     kind: MessageKind,
-    fate: Fate,
+    fate: DropReason,
 }
 
 /// For each node, the most recent lost message that could have carried writes to it.
@@ -49,7 +49,7 @@ impl LossLog {
 
 /// Explains why `node` lacks the write that `watch` tracks, or returns `None` if the node has that write.
 pub fn explain(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Explanation> {
-    if watch.learned(node).is_some() {
+    if watch.delivery(node).is_some() {
         return None;
     }
     let case = Case { sim, loss_log, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
@@ -77,7 +77,7 @@ impl<'a> Case<'a> {
     }
 
     fn has(&self, node: u32) -> bool {
-        self.watch.learned(node).is_some()
+        self.watch.delivery(node).is_some()
     }
 
     fn engine(&self, node: u32) -> Option<&'a Engine<Store>> {
@@ -161,7 +161,7 @@ impl<'a> Case<'a> {
         if let Some(loss) = self
             .loss_log
             .loss(node)
-            .filter(|loss| self.watch.learned(loss.from).is_some_and(|receipt| receipt.at <= loss.at))
+            .filter(|loss| self.watch.delivery(loss.from).is_some_and(|receipt| receipt.at <= loss.at))
         {
             let how = lost_how(loss.fate);
             let kind = loss.kind.as_str();

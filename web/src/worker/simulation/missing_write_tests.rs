@@ -188,7 +188,7 @@ fn predicted_sender_is_actual_sender() {
         played.run(3_000);
         let records = played.sim.latest().expect("there was a write");
         for (node, why) in predictions.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
-            let from = records.learned(node).expect("the write has arrived").from;
+            let from = records.delivery(node).expect("the write has arrived").from;
             let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
             let mut senders = vec![from];
             if strategy == Strategy::Tree {
@@ -231,7 +231,7 @@ fn predictions_match_run() {
             }
             for (node, at, next) in predictions {
                 let learned =
-                    played.sim.latest().and_then(|watch| watch.learned(node)).map(|receipt| receipt.at);
+                    played.sim.latest().and_then(|watch| watch.delivery(node)).map(|receipt| receipt.at);
                 let case = format!("{strategy}, {trouble:?}, {loss_ppm} ppm, node {node} at {at:?}: {next}");
                 if next.starts_with("None") {
                     never += 1;

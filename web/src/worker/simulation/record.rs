@@ -161,7 +161,8 @@ mod tests {
                     .frame(&ReportOptions { write: Some(watch.number), ..ReportOptions::default() })
                     .marks;
                 let shown: Vec<_> = marks.iter().map(|mark| mark.write).collect();
-                let actual: Vec<WriteState> = watch.iter().map(|learned| learned.is_some().into()).collect();
+                let actual: Vec<WriteState> =
+                    watch.iter().map(|delivery| delivery.is_some().into()).collect();
                 assert_eq!(shown, actual, "write {} at {at_us}", watch.number);
             }
         }

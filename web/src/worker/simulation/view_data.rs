@@ -6,7 +6,7 @@ use crate::protocol::{
     MessageLine, MessageRef, ReportOptions, ViewData, ViewRequest, WriteLine,
 };
 use rumormill_core::{Engine, Store};
-use rumormill_sim::{InFlight, Learned, Sim, Watch};
+use rumormill_sim::{Delivery, InFlight, Sim, Watch};
 
 /// Returns the simulator's record of which nodes have received the write that `options` selects. If that write
 /// is no longer tracked, returns the record of the latest write.
@@ -62,7 +62,7 @@ pub(super) fn landed(sim: &Sim, options: &ReportOptions) -> Vec<Flight> {
 
 pub(super) fn view_data(sim: &Sim, options: &ReportOptions) -> ViewData {
     let watch = watch(sim, options);
-    let learned = |node: u32| watch.and_then(|watch| watch.learned(node));
+    let delivery = |node: u32| watch.and_then(|watch| watch.delivery(node));
     match &options.view {
         ViewRequest::Nothing => ViewData::Nothing,
         ViewRequest::Links => ViewData::Links(links(sim)),
@@ -70,7 +70,7 @@ pub(super) fn view_data(sim: &Sim, options: &ReportOptions) -> ViewData {
         ViewRequest::Beliefs(first) => ViewData::Beliefs(member_statuses(sim, *first)),
         ViewRequest::Writes(first) => ViewData::Writes(write_matrix(sim, *first)),
         ViewRequest::Lanes(lanes, _) => {
-            ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at.as_micros())).collect())
+            ViewData::Lanes(lanes.iter().map(|lane| Some(delivery(*lane)?.at.as_micros())).collect())
         }
     }
 }
@@ -78,13 +78,13 @@ pub(super) fn view_data(sim: &Sim, options: &ReportOptions) -> ViewData {
 /// Returns, for each node, the peer from which it received the write that `watch` tracks. A node that has
 /// since crashed or restarted is still included if it forwarded that write.
 fn propagation_tree(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
-    let mut first: Vec<Option<Learned>> = vec![None; sim.nodes() as usize];
+    let mut first: Vec<Option<Delivery>> = vec![None; sim.nodes() as usize];
     let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));
-    for (node, learned) in paths.flatten() {
+    for (node, delivery) in paths.flatten() {
         let first = &mut first[node as usize];
-        *first = first.filter(|first| first.at < learned.at).or(Some(learned));
+        *first = first.filter(|first| first.at < delivery.at).or(Some(delivery));
     }
-    first.into_iter().map(|learned| Some(learned?.from)).collect()
+    first.into_iter().map(|delivery| Some(delivery?.from)).collect()
 }
 
 /// Returns a (sender, receiver) pair for each link over which a node pushes writes.
@@ -132,11 +132,11 @@ fn write_matrix(sim: &Sim, first: u32) -> Matrix {
 
 /// Returns the hops that delivered a write to `node`, in order.
 pub(super) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
-    let hop = |(to, learned): (u32, Learned)| Hop {
-        from: learned.from,
+    let hop = |(to, delivery): (u32, Delivery)| Hop {
+        from: delivery.from,
         to,
-        at_us: learned.at.as_micros(),
-        message: learned.by.map(|(kind, cause)| HopMessage { kind, cause }),
+        at_us: delivery.at.as_micros(),
+        message: delivery.by.map(|(kind, cause)| HopMessage { kind, cause }),
     };
     watch.path(node).into_iter().map(hop).filter(|hop| hop.from != hop.to).collect()
 }

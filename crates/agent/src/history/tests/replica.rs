@@ -140,7 +140,7 @@ pub(super) fn repair(from: &mut Store, to: &mut Store) {
 }
 
 pub(super) fn collect_tombstones(store: &mut Store) {
-    while store.deletes() > Limits::default().deletes as usize + store.len() {
+    while store.tombstone_count() > Limits::default().deletes as usize + store.len() {
         store.expire(now());
     }
 }

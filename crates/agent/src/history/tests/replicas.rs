@@ -180,7 +180,7 @@ fn deleted_keys_without_a_history_are_listed_and_their_successors_are_kept() {
     for element in ["x", "y"] {
         a.store.add(&key("set"), &text(element), None, now()).expect("a set");
     }
-    a.store.put(&key("multi"), text("x"), None, now()).expect("a multi-value register");
+    a.store.set_multi_value(&key("multi"), text("x"), None, now()).expect("a multi-value register");
     a.lease("lease", 600);
     a.set("register", "old");
     a.delete("earlier");

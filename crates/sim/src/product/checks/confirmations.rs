@@ -5,7 +5,7 @@ use crate::product::support::node_id;
 use rumormill_agent::FlushError;
 use rumormill_agent::request::{ConfirmError, ConfirmedWrite, WriteKey};
 use rumormill_agent::write::{Condition, ValidatedChange};
-use rumormill_core::store::{Key, Place, Store};
+use rumormill_core::store::{EntryKey, Key, Store};
 use rumormill_core::{Generation, State, Writer};
 use std::sync::mpsc;
 
@@ -26,7 +26,7 @@ impl Cluster {
         let sequence = self.store(node).last_write().expect("a store numbers its writes").1 + 1;
         let start_counts: Vec<u64> = self.hosts.iter().map(|host| host.start_count).collect();
         let (sender, receiver) = mpsc::channel();
-        let (place_sender, place_receiver) = mpsc::channel::<Option<Place>>();
+        let (place_sender, place_receiver) = mpsc::channel::<Option<EntryKey>>();
         let own = writer.clone();
         self.submit(node, ConfirmedWrite { write, is_durable, acks }, None, move |cluster, response| {
             let confirmed = match response {

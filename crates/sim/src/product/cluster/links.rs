@@ -3,10 +3,10 @@
 use super::state::Cluster;
 use crate::network::{FrameMetadata, LinkEnd};
 use crate::product::site::Flaw;
-use crate::queue::{CloseReason, Scheduled};
+use crate::queue::{CloseCause, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
-use rumormill_core::wire::Refusal;
+use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Codec, Input, LinkId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -25,7 +25,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn close(&mut self, node: usize, id: LinkId, refusal: Refusal) {
+    pub(super) fn close(&mut self, node: usize, id: LinkId, refusal: CloseReason) {
         if refusal.code == CloseCode::Cluster {
             self.log(node, format_args!("closes a link: {refusal}"));
             self.has_held_node = true;
@@ -58,7 +58,7 @@ impl Cluster {
             }
             Scheduled::Broken { link, end, why } => {
                 let failure =
-                    if why == CloseReason::Reset { LinkFailure::Reset } else { LinkFailure::NoAnswer };
+                    if why == CloseCause::Reset { LinkFailure::Reset } else { LinkFailure::NoAnswer };
                 if let Some((end, refusal)) =
                     self.connections.close_broken_end((link, end, why), self.now, &mut self.queue)
                 {
@@ -95,7 +95,7 @@ impl Cluster {
         }
     }
 
-    fn report_link_down(&mut self, end: LinkEnd, refusal: Option<Refusal>, failure: LinkFailure) {
+    fn report_link_down(&mut self, end: LinkEnd, refusal: Option<CloseReason>, failure: LinkFailure) {
         self.process_mut(end.node as usize).tasks.links.remove(&end.id);
         let input = match refusal {
             Some(refusal) => Input::LinkClosed { link: end.id, refusal },

@@ -121,7 +121,7 @@ impl Operator {
         let before = status(self);
         let is_forgotten = self.cluster.request(node, Forget { node: other.clone() }) == Some(Ok(()));
         if is_forgotten {
-            assert!(before.is_none_or(Status::is_gone), "n{node} forgot a member that was {before:?}");
+            assert!(before.is_none_or(Status::is_inactive), "n{node} forgot a member that was {before:?}");
             assert!(matches!(status(self), None | Some(Status::Left)), "n{node} still lists {other}");
         } else {
             assert_eq!(status(self), before);

@@ -204,7 +204,7 @@ fn only_the_closed_plan_remains_after_the_reports_have_expired() {
     run_for(&mut sim, REPORT_RETENTION.as_millis() + 3 * DEADLINE_MS);
     for engine in engines(&sim) {
         assert_eq!(engine.state().iter_from(PREFIX).count(), 1);
-        assert_eq!(engine.state().deletes(), 0);
+        assert_eq!(engine.state().tombstone_count(), 0);
     }
     assert!(is_committed(&sim));
     step(&mut sim, rollout("newer"));

@@ -97,7 +97,7 @@ impl DashboardSettings {
     /// Applies these settings to a builder.
     pub(crate) fn apply_to(&self, mut builder: NodeBuilder) -> NodeBuilder {
         if let Some(folder) = &self.directory {
-            builder = builder.page(folder);
+            builder = builder.dashboard_dir(folder);
         }
         for origin in &self.allowed_origins {
             builder = builder.origin(origin);

@@ -111,7 +111,7 @@ impl DemoCluster {
 
 /// Stops a node once it is no longer a member, as its process would exit.
 pub(super) async fn stop_after_leave(node: NodeHandle) {
-    node.left().await;
+    node.exited().await;
     node.shutdown().await;
 }
 

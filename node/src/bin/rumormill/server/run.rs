@@ -53,7 +53,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         builder = builder.keys(keys.clone());
     }
     if let Some(file) = settings.key_file.clone().or_else(default_path) {
-        builder = builder.commands_key(file);
+        builder = builder.client_key_file(file);
     }
     let has_key = keys.is_some();
     let mut watched = KeyFileWatcher::new(keys);
@@ -181,7 +181,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
                 info!(target: "rumormill::run", "the parent process closed stdin; stopping");
                 break;
             }
-            ending = node.left() => {
+            ending = node.exited() => {
                 warn_of_unreplicated_keys(&node, &args, &settings).await;
                 node.shutdown().await;
                 return match ending {
@@ -347,7 +347,7 @@ async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Termi
 /// Warns about keys that no other node is known to have. There is no warning if the node has a data
 /// directory, or if a parent process stops all nodes together, as a demo does.
 async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
-    if let Ok(keys @ 1..) = node.left_behind().await
+    if let Ok(keys @ 1..) = node.unreplicated_keys().await
         && settings.data_dir.is_none()
         && settings.leaf.is_none()
         && !args.until_stdin_ends
@@ -370,7 +370,7 @@ async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: 
 
 async fn rotate_keys(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
     let exchanged = match keys {
-        Ok(keys) => node.exchange_keys(&keys).await.map_err(|error| error.to_string()),
+        Ok(keys) => node.rotate_keys(&keys).await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     };
     match exchanged {

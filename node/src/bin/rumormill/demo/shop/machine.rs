@@ -100,7 +100,7 @@ async fn run_shop(
         }
     };
     tokio::select! {
-        _ = node.left() => {}
+        _ = node.exited() => {}
         () = register_and_serve => {}
         () = sample => {}
         () = website.consume(client.reusing_connections()) => {}
