@@ -4,7 +4,6 @@ use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
 use crate::leaf_hub::registers::carry_over_removals;
 use crate::rebuild::OldDataCopy;
-use crate::reserved::{OnDiscard, distinct_rules};
 use crate::tokens::carry_over_revocations;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::{Address, Instant, Store};
@@ -49,14 +48,10 @@ impl Agent {
             history.on_store_replaced(self.engine.state());
         }
         self.chunks.on_store_replaced(self.engine.state());
-        for rule in distinct_rules(|rules| rules.discard) {
-            match rule {
-                OnDiscard::Drop => {}
-                OnDiscard::RepeatRevocations => carry_over_revocations(&previous, &mut self.engine, now),
-                OnDiscard::RepeatLeafRemovals => carry_over_removals(&previous, &mut self.engine, now),
-                OnDiscard::RepeatPurges => carry_over_purge_marks(&previous, &mut self.engine, now),
-            }
-        }
+        // Discarded data may still withdraw access, but never grant it.
+        carry_over_revocations(&previous, &mut self.engine, now);
+        carry_over_removals(&previous, &mut self.engine, now);
+        carry_over_purge_marks(&previous, &mut self.engine, now);
         self.on_store_replaced_for_leaves();
         self.old_data.keep(previous, Decision::Discard, self.engine.state().unix(now));
     }

@@ -3,7 +3,7 @@
 use super::line::{BackupLine, StoredEntry};
 use crate::chunks::{ChunkHash, parse_manifest, read_chunk};
 use crate::leaf_hub::views::list_records;
-use crate::reserved::{Family, InBackup, distinct_rules, is_listed, is_reserved};
+use crate::reserved::{Family, is_listed, is_reserved};
 use futures_util::{FutureExt, StreamExt, stream};
 use rumormill_api::leaves::LeafRecords;
 use rumormill_core::Store;
@@ -68,12 +68,11 @@ pub async fn write_backup<S: BackupSource>(
         summary: BackupSummary::default(),
         large_bundles: Vec::new(),
     };
-    let mut parts = distinct_rules(|rules| rules.backup);
-    // A file that was cut short then has no data without its revocations, and no leaf without its data.
-    let parts_after_keys = parts.split_off(&InBackup::Chunks);
-    writer.write_parts(parts).await?;
+    // In this order, a file that was cut short has no data without its revocations, and no leaf without its data.
+    writer.write_revocations().await?;
     writer.write_keys().await?;
-    writer.write_parts(parts_after_keys).await?;
+    writer.write_chunks().await?;
+    writer.write_leaves().await?;
     Ok(writer.summary)
 }
 
@@ -99,18 +98,6 @@ struct BackupWriter<'a, S, O> {
 }
 
 impl<S: BackupSource, O: FnMut(&str) -> Result<(), S::Error>> BackupWriter<'_, S, O> {
-    async fn write_parts(&mut self, parts: BTreeSet<InBackup>) -> Result<(), S::Error> {
-        for part in parts {
-            match part {
-                InBackup::Omitted => {}
-                InBackup::Revocations => self.write_revocations().await?,
-                InBackup::Chunks => self.write_chunks().await?,
-                InBackup::Leaves => self.write_leaves().await?,
-            }
-        }
-        Ok(())
-    }
-
     async fn write_revocations(&mut self) -> Result<(), S::Error> {
         if self.options.is_scoped && !self.options.includes_revocations {
             return Ok(());

@@ -7,7 +7,7 @@ use crate::error::FlushError;
 use crate::history::HistoryError;
 use crate::history::purge_plan::{PurgeCounts, PurgePlanner};
 use crate::prefix::Prefix;
-use crate::reserved::{OnPurge, apply_write, distinct_rules, is_reserved};
+use crate::reserved::{apply_write, is_reserved};
 use crate::rollouts::survey::responses_about;
 use crate::write::{self, ChangeError};
 use rumormill_api::history::{PrefixPurgeView, PurgeView};
@@ -92,20 +92,11 @@ async fn purge(session: &impl Session, mut planner: PurgePlanner) -> Result<Purg
 fn purge_reserved_keys(planner: &PurgePlanner, purged: &mut Purged, agent: &mut Agent, now: Instant) {
     let prefix = &planner.key_or_prefix;
     let is_purged = |key: &Key| planner.includes(key);
-    for rule in distinct_rules(|rules| rules.purge) {
-        match rule {
-            OnPurge::Keep => {}
-            OnPurge::EraseRollouts => purged.staged_keys = erase_rollouts(prefix, is_purged, agent, now),
-            OnPurge::DeleteResponses => {
-                for response in responses_about(is_purged, agent.engine.state()) {
-                    agent.engine.delete(&response, now);
-                }
-            }
-            OnPurge::DeleteUnusedChunks => {
-                purged.chunk_count = chunks::purge(prefix, is_purged, &mut agent.engine, now)
-            }
-        }
+    purged.staged_keys = erase_rollouts(prefix, is_purged, agent, now);
+    for response in responses_about(is_purged, agent.engine.state()) {
+        agent.engine.delete(&response, now);
     }
+    purged.chunk_count = chunks::purge(prefix, is_purged, &mut agent.engine, now);
 }
 
 /// Waits until the store's changes are on disk, and the history file includes this number of removals.

@@ -1,20 +1,19 @@
-//! The families of reserved keys, and the rules for each.
+//! The families of reserved keys, with the clients that may read each and whether listings contain it.
 //!
 //! Prefixes are stored, so they never change. Give a new family a prefix under `rumormill:rollout:`, because releases from 0.3.0
 //! to 0.5.0 hide that one.
+//!
+//! Backups omit a reserved key, purges keep it, and a held node loses it when it discards its data. A family that needs
+//! anything else has its own step in `write_backup`, `purge_reserved_keys` or `Agent::on_store_replaced`.
 
 use rumormill_core::rollout;
 use rumormill_core::store::{RATE_PREFIX, RESERVED_PREFIX};
-use std::collections::BTreeSet;
 
 /// The treatment of one family.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Rules {
+struct Rules {
     readers: Readers,
     visibility: Visibility,
-    pub(crate) backup: InBackup,
-    pub(crate) purge: OnPurge,
-    pub(crate) discard: OnDiscard,
 }
 
 /// The clients that may read a key by its name. No scope or grant contains a reserved key.
@@ -35,39 +34,10 @@ enum Visibility {
     Hidden,
 }
 
-/// The part of a backup that records the keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum InBackup {
-    Omitted,
-    Revocations,
-    Chunks,
-    Leaves,
-}
-
-/// The effect of a purge on the reserved keys that concern the purged ones. The steps run in this order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum OnPurge {
-    Keep,
-    EraseRollouts,
-    DeleteResponses,
-    DeleteUnusedChunks,
-}
-
-/// The writes that a held node repeats after it has discarded its data. Old data may only withdraw access, and never grant it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum OnDiscard {
-    Drop,
-    RepeatRevocations,
-    RepeatLeafRemovals,
-    RepeatPurges,
-}
-
 macro_rules! families {
     ($(
         $(#[$doc:meta])*
-        $name:ident = $prefix:expr,
-            readers: $readers:ident, visibility: $visibility:ident, backup: $backup:ident, purge: $purge:ident,
-            discard: $discard:ident;
+        $name:ident = $prefix:expr, readers: $readers:ident, visibility: $visibility:ident;
     )*) => {
         /// A kind of reserved key. Each description starts with the text that follows the prefix.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,9 +59,6 @@ macro_rules! families {
                     $(Self::$name => Rules {
                         readers: Readers::$readers,
                         visibility: Visibility::$visibility,
-                        backup: InBackup::$backup,
-                        purge: OnPurge::$purge,
-                        discard: OnDiscard::$discard,
                     },)*
                 }
             }
@@ -101,80 +68,56 @@ macro_rules! families {
 
 families! {
     /// `ID`: a revoked token.
-    Revocation = "rumormill:revoked:",
-        readers: Unscoped, visibility: Listed, backup: Revocations, purge: Keep, discard: RepeatRevocations;
+    Revocation = "rumormill:revoked:", readers: Unscoped, visibility: Listed;
     /// `HASH`: the time of a purge of one key.
-    KeyPurgeMark = "rumormill:purged:",
-        readers: Unscoped, visibility: Listed, backup: Omitted, purge: Keep, discard: RepeatPurges;
+    KeyPurgeMark = "rumormill:purged:", readers: Unscoped, visibility: Listed;
     /// `HASH`: a purged prefix, and the time of that purge.
-    PrefixPurgeMark = "rumormill:purged-prefix:",
-        readers: Unscoped, visibility: Listed, backup: Omitted, purge: Keep, discard: RepeatPurges;
+    PrefixPurgeMark = "rumormill:purged-prefix:", readers: Unscoped, visibility: Listed;
     /// `NAME:WINDOW_MS:NODE:SEGMENT`: a node's counts for a rate limit.
-    RateSegment = RATE_PREFIX,
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    RateSegment = RATE_PREFIX, readers: Unscoped, visibility: Hidden;
     /// `KEY`: the latest rollout of a key, with its value.
-    RolloutPlan = rollout::PLAN_PREFIX,
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: EraseRollouts, discard: Drop;
+    RolloutPlan = rollout::PLAN_PREFIX, readers: Unscoped, visibility: Hidden;
     /// `ID:NODE`: a participant's result, with the output of its command.
-    RolloutReport = rollout::REPORT_PREFIX,
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: EraseRollouts, discard: Drop;
+    RolloutReport = rollout::REPORT_PREFIX, readers: Unscoped, visibility: Hidden;
     /// `ID`: a register whose TTL measures a rollout's deadline.
-    RolloutTimer = rollout::TIMER_PREFIX,
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    RolloutTimer = rollout::TIMER_PREFIX, readers: Unscoped, visibility: Hidden;
     /// `NONCE`: the readiness request before a rollout.
-    SurveyRequest = "rumormill:rollout:survey:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    SurveyRequest = "rumormill:rollout:survey:", readers: Unscoped, visibility: Hidden;
     /// `NONCE:NODE`: the response to it, which can quote the output of a check.
-    SurveyResponse = "rumormill:rollout:response:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: DeleteResponses, discard: Drop;
+    SurveyResponse = "rumormill:rollout:response:", readers: Unscoped, visibility: Hidden;
     /// `SERVICE:NODE`: the keys that a failing service's consumers use.
-    ConsumedKeys = "rumormill:rollout:consumed:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    ConsumedKeys = "rumormill:rollout:consumed:", readers: Unscoped, visibility: Hidden;
     /// `NODE:HASH`: a member's inventory report.
-    MachineReport = "rumormill:rollout:applied:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    MachineReport = "rumormill:rollout:applied:", readers: Unscoped, visibility: Hidden;
     /// `NODE`: the time of a request for test connections, and the peers that should open them.
-    DialRequest = "rumormill:rollout:dial:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    DialRequest = "rumormill:rollout:dial:", readers: Unscoped, visibility: Hidden;
     /// `HASH:VERSION`: the end of a halt. It has no TTL, because a rollback can restore any version.
     /// `HASH:VERSION:places` and `HASH:VERSION:spare-places`: the number of places that were freed after a stall.
     /// `HASH:VERSION:excused`: the machines whose failures after their passes no longer stall the deployment.
-    LiftedHalt = "rumormill:rollout:resumed:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    LiftedHalt = "rumormill:rollout:resumed:", readers: Unscoped, visibility: Hidden;
     /// `KEY:HASH`: a part of a large bundle.
-    Chunk = "rumormill:rollout:chunk:",
-        readers: WhileInUse, visibility: Hidden, backup: Chunks, purge: DeleteUnusedChunks, discard: Drop;
+    Chunk = "rumormill:rollout:chunk:", readers: WhileInUse, visibility: Hidden;
     /// `KEY:ID`: a claim that retains chunks.
-    ChunkClaim = "rumormill:rollout:bundle:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: DeleteUnusedChunks, discard: Drop;
+    ChunkClaim = "rumormill:rollout:bundle:", readers: Unscoped, visibility: Hidden;
     /// `NAME:ID:grant` or `NAME:ID:removed`. A removal is a permanent mark, because a delete of the grant would lose against
     /// a concurrent change.
-    LeafRecord = "rumormill:rollout:leaf:id:",
-        readers: Unscoped, visibility: Hidden, backup: Leaves, purge: Keep, discard: RepeatLeafRemovals;
+    LeafRecord = "rumormill:rollout:leaf:id:", readers: Unscoped, visibility: Hidden;
     /// `NAME`: a leaf's hub and its reports.
-    LeafState = "rumormill:rollout:leaf:state:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    LeafState = "rumormill:rollout:leaf:state:", readers: Unscoped, visibility: Hidden;
     /// `NODE`: present until that member starts without the fleet key, or is forgotten.
-    Hub = "rumormill:rollout:leaf:hub:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    Hub = "rumormill:rollout:leaf:hub:", readers: Unscoped, visibility: Hidden;
     /// `NAME:ID:NODE`: the removal that a hub has received. That hub admits no leaf of this name.
-    RemovalConfirmation = "rumormill:rollout:leaf:confirmed:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    RemovalConfirmation = "rumormill:rollout:leaf:confirmed:", readers: Unscoped, visibility: Hidden;
     /// `HASH`: on a leaf, the write from which a value came.
-    MirrorSource = "rumormill:rollout:mirror:source:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    MirrorSource = "rumormill:rollout:mirror:source:", readers: Unscoped, visibility: Hidden;
     /// One key: on a leaf, the grant with which it has last compared all of its keys.
-    MirrorGrant = "rumormill:rollout:mirror:grant",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    MirrorGrant = "rumormill:rollout:mirror:grant", readers: Unscoped, visibility: Hidden;
     /// `NODE`: a node that the cluster holds back.
-    HeldNode = "rumormill:rollout:held:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    HeldNode = "rumormill:rollout:held:", readers: Unscoped, visibility: Hidden;
     /// `EPOCH`: the operator's decision about those nodes.
-    HeldDecision = "rumormill:rollout:held-decision:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    HeldDecision = "rumormill:rollout:held-decision:", readers: Unscoped, visibility: Hidden;
     /// `EPOCH`: another side's restore that an operator has declared to be a mistake.
-    DismissedEpoch = "rumormill:rollout:held-dismissed:",
-        readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
+    DismissedEpoch = "rumormill:rollout:held-dismissed:", readers: Unscoped, visibility: Hidden;
 }
 
 impl Family {
@@ -209,11 +152,6 @@ pub fn is_within_watch(narrower: &str, prefix: &str) -> bool {
 /// Returns the readers of a reserved key. The family of a later release gets the stricter rule.
 pub(crate) fn readers_of(key: &str) -> Readers {
     Family::of(key).map_or(Readers::WhileInUse, |family| family.rules().readers)
-}
-
-/// Returns the entries of one column of the table, in their own order and without repetitions.
-pub(crate) fn distinct_rules<T: Ord>(column: fn(Rules) -> T) -> BTreeSet<T> {
-    Family::ALL.iter().map(|family| column(family.rules())).collect()
 }
 
 #[cfg(test)]
