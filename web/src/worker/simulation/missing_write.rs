@@ -52,13 +52,14 @@ pub fn explain(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Optio
     if watch.delivery(node).is_some() {
         return None;
     }
-    let case = Case { sim, loss_log, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
-    let (reason, because) = case.reason(node, 0);
-    let next = case.next(node, reason);
+    let explainer = Explainer { sim, loss_log, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
+    let (reason, because) = explainer.find_reason(node, 0);
+    let next = explainer.describe_next_delivery(node, reason);
     Some(Explanation { reason, because, next })
 }
 
-struct Case<'a> {
+/// The state from which the absence of one write is explained.
+struct Explainer<'a> {
     sim: &'a Sim,
     loss_log: &'a LossLog,
     watch: &'a Watch,
@@ -69,14 +70,14 @@ struct Case<'a> {
 }
 
 /// Maximum number of broadcast tree levels to search upwards for the reason that a write is missing.
-const UP_MAX: u32 = 32;
+const DEPTH_MAX: u32 = 32;
 
-impl<'a> Case<'a> {
+impl<'a> Explainer<'a> {
     fn name(&self, node: u32) -> &'a str {
         self.sim.node(node).id.as_str()
     }
 
-    fn has(&self, node: u32) -> bool {
+    fn has_write(&self, node: u32) -> bool {
         self.watch.delivery(node).is_some()
     }
 
@@ -84,15 +85,17 @@ impl<'a> Case<'a> {
         self.sim.node(node).engine
     }
 
+    /// Returns the running nodes that have the write.
     fn holders(&self) -> impl Iterator<Item = u32> {
-        (0..self.sim.nodes()).filter(|&node| self.has(node) && self.engine(node).is_some())
+        (0..self.sim.nodes()).filter(|&node| self.has_write(node) && self.engine(node).is_some())
     }
 
     /// Returns the running nodes that have the write or may be about to receive it.
     fn sources(&self) -> impl Iterator<Item = u32> {
-        let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
+        let reaches_new_node =
+            |flight: &InFlight| !self.has_write(flight.to) && self.engine(flight.to).is_some();
         let flights =
-            self.sim.in_flight().filter(move |flight| is_news(flight) && self.carries_write(flight));
+            self.sim.in_flight().filter(move |flight| reaches_new_node(flight) && self.carries_write(flight));
         // A paused or slow node may have the write in its queue of unhandled messages.
         let waiting = self.sim.iter().filter(|view| view.up && (view.paused || !view.delay.is_zero()));
         self.holders().chain(flights.map(|flight| flight.to)).chain(waiting.map(|view| view.index))
@@ -105,8 +108,8 @@ impl<'a> Case<'a> {
         let mut reached: Vec<u32> = self.sources().collect();
         let mut others: Vec<u32> = (0..self.sim.nodes()).collect();
         while let Some(from) = reached.pop() {
-            let next = others.extract_if(.., |node| !self.sim.is_cut(from, *node));
-            reached.extend(next.filter(|node| self.engine(*node).is_some()));
+            let neighbours = others.extract_if(.., |node| !self.sim.is_cut(from, *node));
+            reached.extend(neighbours.filter(|node| self.engine(*node).is_some()));
         }
         others
     }
@@ -115,7 +118,9 @@ impl<'a> Case<'a> {
         self.cut_off.get_or_init(|| self.find_cut_off()).contains(&node)
     }
 
-    fn reason(&self, node: u32, up: u32) -> (Reason, String) {
+    /// Returns the first reason that applies, with a sentence about it. `depth` is the number of levels in the broadcast tree
+    /// between `node` and the node for which the explanation was requested.
+    fn find_reason(&self, node: u32, depth: u32) -> (Reason, String) {
         let name = self.name(node);
         let view = self.sim.node(node);
         if view.engine.is_none() {
@@ -132,7 +137,7 @@ impl<'a> Case<'a> {
             let late = seconds(view.delay.as_micros());
             return (Reason::Slow, format!("{name} is slow: it handles each message {late} late."));
         }
-        if let Some(flight) = self.in_transit(node) {
+        if let Some(flight) = self.first_in_flight_to(node) {
             let kind = flight.kind.as_str();
             let from = self.name(flight.from);
             return (
@@ -150,18 +155,19 @@ impl<'a> Case<'a> {
             return (Reason::Cut, format!("{name} is partitioned from all nodes that have the write."));
         }
         let id = view.id;
-        let debt = |holder: u32| self.engine(holder).and_then(|engine| engine.backlog(id));
-        if let Some(holder) = self.holders().find(|&holder| debt(holder).is_some_and(|debt| debt.denied)) {
+        let backlog = |holder: u32| self.engine(holder).and_then(|engine| engine.backlog(id));
+        if let Some(holder) =
+            self.holders().find(|&holder| backlog(holder).is_some_and(|backlog| backlog.denied))
+        {
             let from = self.name(holder);
             return (
                 Reason::Throttled,
                 format!("{from} has queued the write for {name}, but is rate limited."),
             );
         }
-        if let Some(loss) = self
-            .loss_log
-            .loss(node)
-            .filter(|loss| self.watch.delivery(loss.from).is_some_and(|receipt| receipt.at <= loss.at))
+        if let Some(loss) = self.loss_log.loss(node)
+            && let Some(sender_delivery) = self.watch.delivery(loss.from)
+            && sender_delivery.at <= loss.at
         {
             let how = lost_how(loss.fate);
             let kind = loss.kind.as_str();
@@ -169,31 +175,31 @@ impl<'a> Case<'a> {
             let at = seconds(loss.at.as_micros());
             return (Reason::Lost, format!("The {kind} message from {from} to {name} {how} at {at}."));
         }
-        self.upstream(node, up)
+        self.find_upstream_reason(node, depth)
     }
 
     /// Explains why the peer that should forward the write to `node` has not done so.
-    fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
+    fn find_upstream_reason(&self, node: u32, depth: u32) -> (Reason, String) {
         let name = self.name(node);
         let id = self.sim.node(node).id;
         let senders = self.senders.get_or_init(|| senders(self.sim, self.watch.node).unwrap_or_default());
         let sender = senders.get(node as usize).copied().flatten().filter(|from| *from != node);
-        if let Some(from) = sender.filter(|from| self.has(*from)) {
+        if let Some(from) = sender.filter(|from| self.has_write(*from)) {
             if self.engine(from).is_some_and(|engine| !engine.linked_peers().contains(id)) {
                 return (
                     Reason::NoLink,
                     format!("The expected sender, {}, has no link to {name} yet.", self.name(from)),
                 );
             }
-        } else if up < UP_MAX
+        } else if depth < DEPTH_MAX
             && let Some(parent) = sender
         {
-            let (reason, because) = self.reason(parent, up + 1);
+            let (reason, because) = self.find_reason(parent, depth + 1);
             let parent = self.name(parent);
             return match reason {
                 // This node and its parent in the broadcast tree are both waiting for a node further up. Pass
                 // on the explanation for that node without naming each node in between.
-                Reason::Upstream if up > 0 => (Reason::Upstream, because),
+                Reason::Upstream if depth > 0 => (Reason::Upstream, because),
                 Reason::Upstream => (
                     Reason::Upstream,
                     format!("The expected sender is {parent}. Further upstream: {because}"),
@@ -216,12 +222,14 @@ impl<'a> Case<'a> {
         flight.lost.is_none() && flight.writes > 0 && self.sim.carries(flight.id, self.watch)
     }
 
-    fn in_transit(&self, node: u32) -> Option<InFlight> {
-        let to_it = self.sim.in_flight().filter(|flight| flight.to == node);
-        to_it.filter(|flight| self.carries_write(flight)).min_by_key(|flight| flight.arrives_at)
+    /// Returns the first message that will deliver the write to `node`.
+    fn first_in_flight_to(&self, node: u32) -> Option<InFlight> {
+        let to_node = self.sim.in_flight().filter(|flight| flight.to == node);
+        to_node.filter(|flight| self.carries_write(flight)).min_by_key(|flight| flight.arrives_at)
     }
 
-    fn next(&self, node: u32, reason: Reason) -> String {
+    /// Describes when and how the write will reach `node`, or what the user must do first.
+    fn describe_next_delivery(&self, node: u32, reason: Reason) -> String {
         let now = self.sim.now();
         let name = self.name(node);
         match reason {
@@ -242,7 +250,9 @@ impl<'a> Case<'a> {
             }
             Reason::Paused => return format!("Resume {name}. It then handles its queued messages."),
             Reason::InFlightToNode => {
-                let left = self.in_transit(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
+                let left = self
+                    .first_in_flight_to(node)
+                    .map_or(0, |flight| flight.arrives_at.since(now).as_micros());
                 return format!("The message arrives in {}.", seconds(left));
             }
             Reason::Cut => {
@@ -250,12 +260,12 @@ impl<'a> Case<'a> {
             }
             Reason::Throttled => {
                 let id = self.sim.node(node).id;
-                let debts =
+                let backlogs =
                     self.holders().filter_map(|holder| Some((holder, self.engine(holder)?.backlog(id)?)));
-                let soonest = debts.filter_map(|(holder, debt)| {
+                let soonest = backlogs.filter_map(|(holder, backlog)| {
                     // `token_at` is measured on the sender's clock, which may be skewed, so compare it with
                     // that clock.
-                    Some(debt.token_at?.since(self.sim.node(holder).clock))
+                    Some(backlog.token_at?.since(self.sim.node(holder).clock))
                 });
                 return match soonest.min() {
                     Some(wait) => {
@@ -269,7 +279,7 @@ impl<'a> Case<'a> {
             }
             _ => {}
         }
-        let takes_over = match (reason, self.engine(node).map(|engine| engine.config().tuning.strategy)) {
+        let first_source = match (reason, self.engine(node).map(|engine| engine.config().tuning.strategy)) {
             (Reason::Upstream, Some(Strategy::Hybrid)) => {
                 "From the expected sender, or from a node that detects the broken link and reroutes. Fallback: "
             }
@@ -282,11 +292,11 @@ impl<'a> Case<'a> {
             (Reason::Slow, _) => "From its queued messages, after the delay. Fallback: ",
             _ => "",
         };
-        [takes_over, &self.repair(node)].concat()
+        [first_source, &self.describe_repair(node)].concat()
     }
 
     /// Describes whether and when anti-entropy repair will deliver the write.
-    fn repair(&self, node: u32) -> String {
+    fn describe_repair(&self, node: u32) -> String {
         let name = self.name(node);
         let Some(engine) = self.engine(node) else { return String::new() };
         let tuning = engine.config().tuning;
@@ -298,26 +308,27 @@ impl<'a> Case<'a> {
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);
         let queried =
             (0..self.sim.nodes()).filter(|&other| other != node && is_active(self.sim.node(other).id));
-        let mut others = 0_u32;
-        let mut good = 0_u32;
+        let mut candidate_count = 0_u32;
+        let mut holder_count = 0_u32;
         for other in queried {
-            others += 1;
-            good +=
-                u32::from(self.has(other) && self.engine(other).is_some() && !self.sim.is_cut(node, other));
+            candidate_count += 1;
+            holder_count += u32::from(
+                self.has_write(other) && self.engine(other).is_some() && !self.sim.is_cut(node, other),
+            );
         }
         if tuning.strategy == Strategy::Random && tuning.mode == Mode::Push {
             return format!(
-                "Each of the {good} nodes with the write pushes to a random member every round, and \
+                "Each of the {holder_count} nodes with the write pushes to a random member every round, and \
                  one will eventually select {name}."
             );
         }
-        if others == 0 {
+        if candidate_count == 0 {
             return format!("{name} has no peers yet. It synchronises after it joins.");
         }
         let wait = engine.next_round().since(self.sim.node(node).clock);
         format!(
-            "In {}, {name} synchronises with a random member if its rate limit allows; {good} of \
-             {others} candidates have the write.",
+            "In {}, {name} synchronises with a random member if its rate limit allows; {holder_count} of \
+             {candidate_count} candidates have the write.",
             seconds(wait.as_micros())
         )
     }
@@ -330,15 +341,18 @@ fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
     if engine.config().tuning.strategy != Strategy::Hybrid {
         return Some(parents_over(&links(sim), writer, sim.nodes()));
     }
-    let members =
-        Some(engine.members()).filter(|all| all.iter().all(|member| member.metadata.tags.is_empty()))?;
+    let members = engine.members();
+    let may_have_zones = members.iter().any(|member| !member.metadata.tags.is_empty());
+    if may_have_zones {
+        return None;
+    }
     let first = members.tree_position(engine.id())?;
     let count = members.tree_count();
-    let at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
+    let node_at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
     let mut senders = vec![None; sim.nodes() as usize];
     let parents = rumormill_core::broadcast::senders(count, engine.config().tuning.links_max);
     for distance in 1..count {
-        senders[at(distance)? as usize] = at(parents[distance as usize]);
+        senders[node_at(distance)? as usize] = node_at(parents[distance as usize]);
     }
     Some(senders)
 }

@@ -17,6 +17,19 @@ const SOAK_MS: u64 = 2_000;
 const CHECK_MS: u64 = 1_000;
 const DEADLINE_MS: u64 = 30_000;
 
+/// The guarantees G1 to G8 of `docs/reference/rollouts.md`.
+#[derive(Debug, Clone, Copy)]
+enum Guarantee {
+    EarlierWavesSoak = 1,
+    CommitAfterAllPass = 2,
+    Deadline = 3,
+    SingleAttempt = 4,
+    LaterWriteWins = 5,
+    Convergence = 6,
+    GoodRolloutCommits = 7,
+    LiveParticipants = 8,
+}
+
 fn step(sim: &mut Sim, step: RolloutStep) {
     impose(sim, Condition::Rollout(step));
 }
@@ -97,6 +110,7 @@ fn is_committed(sim: &Sim) -> bool {
     (0..sim.nodes()).all(|node| stage(sim, node) == Some(Stage::Committed))
 }
 
+/// Runs the scenario, and returns the number of the first [`Guarantee`] that it violates.
 fn violated_guarantee(scenario: &ExtendedScenario) -> Option<u8> {
     let checked = check_extended_until_settled(scenario).expect("the scenario is valid");
     assert!(checked.settled || checked.violation.is_some(), "the run ended too early");
@@ -105,11 +119,11 @@ fn violated_guarantee(scenario: &ExtendedScenario) -> Option<u8> {
 }
 
 /// Checks that the run is safe with the rule and violates `guarantee` without it. Returns the failing scenario.
-fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: u8) -> ExtendedScenario {
+fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: Guarantee) -> ExtendedScenario {
     let mut scenario = sim.recorded_extended();
     assert_eq!(violated_guarantee(&scenario), None);
     scenario.schedule(ms(0), Condition::Rollout(RolloutStep::OmitRule(rule)));
-    assert_eq!(violated_guarantee(&scenario), Some(guarantee));
+    assert_eq!(violated_guarantee(&scenario), Some(guarantee as u8), "expected {guarantee:?}");
     scenario
 }
 
@@ -217,7 +231,7 @@ fn without_confirmation_a_rejected_value_passes() {
     let mut sim = cluster(3);
     step(&mut sim, defect(Symptom::Rejected, 0));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::Confirmation, 1);
+    check_rule(&sim, RolloutRule::Confirmation, Guarantee::EarlierWavesSoak);
 }
 
 #[test]
@@ -233,7 +247,7 @@ fn without_confirmation_a_slow_second_consumer_misses_the_soak() {
         },
     );
     step(&mut sim, rollout("new"));
-    check_rule(&sim, RolloutRule::Confirmation, 2);
+    check_rule(&sim, RolloutRule::Confirmation, Guarantee::CommitAfterAllPass);
 }
 
 #[test]
@@ -242,7 +256,7 @@ fn without_a_fresh_check_a_late_failure_passes() {
     step(&mut sim, deploy(1, 20_000));
     step(&mut sim, defect(Symptom::FailsChecks, SOAK_MS - 10));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::FreshCheck, 1);
+    check_rule(&sim, RolloutRule::FreshCheck, Guarantee::EarlierWavesSoak);
 }
 
 #[test]
@@ -250,7 +264,7 @@ fn skipping_an_unreachable_participant_spreads_a_fatal_value() {
     let mut sim = cluster(3);
     step(&mut sim, defect(Symptom::KillsNode, 100));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::NoSkipping, 1);
+    check_rule(&sim, RolloutRule::NoSkipping, Guarantee::EarlierWavesSoak);
 }
 
 #[test]
@@ -263,7 +277,7 @@ fn without_the_start_mark_a_machine_retries_a_fatal_value() {
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Heal);
-    check_rule(&sim, RolloutRule::StartMark, 4);
+    check_rule(&sim, RolloutRule::StartMark, Guarantee::SingleAttempt);
 }
 
 #[test]
@@ -272,7 +286,7 @@ fn without_the_restore_an_aborted_value_outlives_the_deadline() {
     step(&mut sim, rollout("new"));
     run_for(&mut sim, 1_000);
     step(&mut sim, RolloutStep::Abort { node: 1, key: KEY.into() });
-    check_rule(&sim, RolloutRule::Restore, 3);
+    check_rule(&sim, RolloutRule::Restore, Guarantee::Deadline);
 }
 
 #[test]
@@ -289,7 +303,7 @@ fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
     set(&mut sim, 3, KEY, "fix");
     run_for(&mut sim, 20_000);
     apply(&mut sim, Act::Heal);
-    check_rule(&sim, RolloutRule::PlanTimestamp, 5);
+    check_rule(&sim, RolloutRule::PlanTimestamp, Guarantee::LaterWriteWins);
 }
 
 #[test]
@@ -297,7 +311,7 @@ fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
 fn without_the_commit_the_outcome_is_false() {
     let mut sim = cluster(3);
     step(&mut sim, rollout("new"));
-    check_rule(&sim, RolloutRule::Commit, 6);
+    check_rule(&sim, RolloutRule::Commit, Guarantee::Convergence);
 }
 
 #[test]
@@ -305,7 +319,7 @@ fn without_the_commit_the_outcome_is_false() {
 fn without_the_commit_a_good_rollout_with_an_ample_deadline_stalls() {
     let mut sim = cluster(3);
     step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));
-    check_rule(&sim, RolloutRule::Commit, 7);
+    check_rule(&sim, RolloutRule::Commit, Guarantee::GoodRolloutCommits);
 }
 
 #[test]
@@ -314,9 +328,9 @@ fn shrinking_removes_the_steps_that_a_violation_does_not_need() {
     step(&mut sim, RolloutStep::FailMarks { node: 4 });
     step(&mut sim, defect(Symptom::Rejected, 0));
     step(&mut sim, rollout("bad"));
-    let scenario = check_rule(&sim, RolloutRule::Confirmation, 1);
+    let scenario = check_rule(&sim, RolloutRule::Confirmation, Guarantee::EarlierWavesSoak);
     let (smaller, violation) = shrink::shrink_extended(&scenario, 200).expect("the scenario fails");
-    assert_eq!(violation.rollout_guarantee(), Some(1));
+    assert_eq!(violation.rollout_guarantee(), Some(Guarantee::EarlierWavesSoak as u8));
     assert_eq!(smaller.base.nodes, 3);
     assert_eq!(smaller.conditions.len(), scenario.conditions.len() - 1);
 }

@@ -1,20 +1,31 @@
 use super::{
-    CHECK_MS, DEADLINE_MS, KEY, SOAK_MS, all_use, check_rule, cluster, defect, is_committed, rollout, stage,
-    step, timed_rollout, users_during, users_of, violated_guarantee,
+    CHECK_MS, DEADLINE_MS, Guarantee, KEY, SOAK_MS, all_use, check_rule, cluster, defect, is_committed,
+    rollout, stage, step, timed_rollout, users_during, users_of, violated_guarantee,
 };
 use crate::support::{apply, engine, ms, run_for, set, within};
 use rumormill_core::rollout::{Cause, Stage, Status};
 use rumormill_core::store::Key;
 use rumormill_sim::{Act, Condition, RolloutRule, RolloutStep, Sim, Symptom, swarm};
 
-#[test]
-fn without_live_participants_a_late_death_spreads() {
+/// Starts a rollout whose value halts each machine 24 s after its arrival, which is 4 s after the end of its soak.
+fn roll_out_late_death() -> Sim {
     let mut sim = cluster(4);
     step(&mut sim, defect(Symptom::HaltsMachine, 24_000));
     step(&mut sim, timed_rollout("bad", 20_000, 120_000));
-    check_rule(&sim, RolloutRule::LiveParticipants, 8);
+    sim
+}
+
+#[test]
+fn late_death_stops_the_rollout_before_its_next_wave() {
+    let mut sim = roll_out_late_death();
+    // The second wave has started before the first machine dies.
     assert_eq!(users_during(&mut sim, 130_000, "bad"), [0, 1]);
     assert!(all_use(&sim, "old"));
+}
+
+#[test]
+fn without_live_participants_a_late_death_spreads() {
+    check_rule(&roll_out_late_death(), RolloutRule::LiveParticipants, Guarantee::LiveParticipants);
 }
 
 #[test]
@@ -23,7 +34,7 @@ fn swarm_detects_the_omission_of_live_participants() {
     let violates_guarantee = |seed| {
         let mut scenario = swarm::rollout_scenario(seed);
         scenario.schedule(ms(0), Condition::Rollout(RolloutStep::OmitRule(RolloutRule::LiveParticipants)));
-        violated_guarantee(&scenario) == Some(8)
+        violated_guarantee(&scenario) == Some(Guarantee::LiveParticipants as u8)
     };
     assert!((0..500).any(violates_guarantee));
 }
