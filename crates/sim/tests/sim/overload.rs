@@ -1,5 +1,6 @@
 use crate::support::*;
 use rumormill_core::{Duration, Status};
+use rumormill_sim::nightly::is_nightly;
 use rumormill_sim::{Act, Condition, Latency, Network, Scenario, Sim, Start};
 
 const NODES: u32 = 200;
@@ -34,14 +35,15 @@ fn overloaded_cluster_forms_and_marks_no_member_down() {
     }
 }
 
-/// The limit is the measured rate. Only the nightly run has enough seeds to exceed it.
+/// The nightly limit is the measured rate. Four seeds are too few for a rate, but show whether every run has a false failure.
 #[test]
 #[ignore = "second tier"]
-fn severe_overload_detects_a_frozen_member_and_spares_the_others_in_most_runs() {
-    let seeds: Vec<u64> =
+fn severe_overload_detects_a_frozen_member_and_often_spares_the_others() {
+    let failed_seeds: Vec<u64> =
         cases(4, 1..=30).filter(|seed| severe_overload_marks_a_running_node_down(*seed)).collect();
-    println!("a running node was marked as down with the seeds {seeds:?}");
-    assert!(seeds.len() <= 13, "{seeds:?}");
+    println!("a running node was marked as down with the seeds {failed_seeds:?}");
+    let failures_max = if is_nightly() { 13 } else { 3 };
+    assert!(failed_seeds.len() <= failures_max, "{failed_seeds:?}");
 }
 
 /// Freezes a member for ten minutes of an overload, and asserts that all nodes detect that.

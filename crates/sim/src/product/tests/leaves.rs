@@ -2,12 +2,15 @@
 
 use crate::product::cluster::{Cluster, Options, Release, Stop};
 use crate::product::fleet::{add_leaf, start_deployment};
+use crate::product::leaf_observer::live_values;
 use crate::product::site::{Files, Flaw};
-use crate::product::support::{BUNDLE, SITE, key, node_id};
+use crate::product::support::{BUNDLE, SITE, key, node_id, text};
 use rumormill_agent::leaf_hub::LeafIdentity;
-use rumormill_agent::request::{RemoveLeaf, RestoreLeaves};
+use rumormill_agent::request::{GrantLeaf, RemoveLeaf, RestoreLeaves};
+use rumormill_agent::write::ValidatedChange;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::{LeafGrant, LeafRecord};
+use rumormill_core::store::Key;
 use rumormill_core::{Duration, NodeId};
 
 const HUBS: usize = 2;
@@ -113,9 +116,43 @@ fn restore_admits_the_successor_of_a_leaf_that_it_removes() {
     assert_eq!(cluster.agent(0).leaves("").leaves.len(), LEAVES.len());
 }
 
-/// In this run, a value expires on a leaf. Its prefix is then withdrawn, and granted again by a hub that has an earlier value.
+fn grant_prefixes(cluster: &mut Cluster, hub: usize, prefixes: &[&str]) {
+    let mut grant = grant();
+    grant.prefixes = prefixes.iter().copied().map(String::from).collect();
+    let request = GrantLeaf { name: node_id(LEAVES[0]), new_id: None, grant };
+    cluster.request(hub, request).expect("the hub runs").expect("the leaf exists");
+    cluster.run(Duration::from_secs(10));
+}
+
+/// Sets a register on the first hub, and records the write for the checker of S3.
+fn set_observed(cluster: &mut Cluster, key: &Key, value: &str, ttl: Option<Duration>) {
+    let previous = live_values(key, cluster.store(0));
+    cluster.change(0, key, ValidatedChange::Set(text(value), ttl), None);
+    let store = cluster.store(0).clone();
+    cluster.leaf_observer.observe_write(key, &previous, &store);
+    cluster.run(Duration::from_secs(5));
+}
+
 #[test]
 fn leaf_starts_with_the_values_of_its_hub_after_a_prefix_is_granted_again() {
-    let outcome = crate::product::leaves::run_seed(4772, false);
-    assert!(outcome.counts["grant changed"] >= 2, "the seed no longer grants a prefix again");
+    let mut cluster = fleet();
+    let price = key("till/price");
+    let price_on_leaf = |cluster: &Cluster| cluster.store(LEAVES[0]).register(&price).cloned();
+    grant_prefixes(&mut cluster, 0, &["site/", "till/"]);
+    set_observed(&mut cluster, &price, "earlier", None);
+
+    // The second hub misses a later value and its expiry.
+    cluster.isolate(&[1]);
+    cluster.run(Duration::from_secs(120));
+    set_observed(&mut cluster, &price, "later", Some(Duration::from_secs(10)));
+    assert_eq!(price_on_leaf(&cluster), Some(text("later")));
+    cluster.run(Duration::from_secs(10));
+    assert_eq!(price_on_leaf(&cluster), None);
+
+    grant_prefixes(&mut cluster, 0, &["site/"]);
+    cluster.stop(0, Stop::Kill);
+    grant_prefixes(&mut cluster, 1, &["site/", "till/", "other/"]);
+    cluster.isolate(&[]);
+    cluster.run(Duration::from_secs(120));
+    assert_eq!(price_on_leaf(&cluster), Some(text("earlier")));
 }

@@ -8,21 +8,32 @@ use serde_json::json;
 use std::time::Duration;
 
 #[test]
+#[ignore = "second tier"]
 fn halt_holds_a_returning_machine_until_it_is_lifted() {
     let failing = machine("resume");
-    let returning = failing.peer("bundle-resume-b", SERVICE);
-    let _failing_sync = failing.spawn(&format!("{SYNC} --check 'grep -qv two {{}}/conf'"));
+    let passing = failing.peer("bundle-resume-b", SERVICE);
+    let returning = failing.peer("bundle-resume-c", SERVICE);
+    let sync_with_check = format!("{SYNC} --check 'grep -qv two {{}}/conf'");
+    let failing_sync = failing.spawn(&sync_with_check);
+    let _passing_sync = passing.spawn(SYNC);
     let returning_sync = returning.spawn(SYNC);
-    failing.run(&format!("{APPLY} --wait 2"));
+    failing.run(&format!("{APPLY} --wait 3"));
+    failing_sync.stop();
     returning_sync.stop();
     failing.fails("rumormill deploy resume shop/conf", 1, "is not halted");
 
-    let apply = format!("echo two > src/conf; {APPLY} --no-canaries --max-failures 1 --spread 1ms --wait 1");
-    failing.fails(
-        &apply,
-        5,
-        "rumormill deploy apply --retry ORIGINAL_OPTIONS shop/conf SOURCE_DIR`; to give it",
-    );
+    let apply = format!("{APPLY} --no-canaries --max-failures 1 --spread 1ms");
+    let advice = "rumormill deploy apply --retry ORIGINAL_OPTIONS shop/conf SOURCE_DIR`; to give it";
+    let _failing_sync = std::thread::scope(|scope| {
+        scope.spawn(|| failing.fails(&format!("echo two > src/conf; {apply} --wait 2"), 5, advice));
+        // A pass before the failure adds free places, so that only the halt can hold the returning machine.
+        passing.holds("live/conf", "two\n");
+        failing.run(&format!("{apply} --wait 1"));
+        failing.spawn(&sync_with_check)
+    });
+    until_within(DRIFT_LIMIT, "the halt to arrive", || {
+        returning.run("rumormill deploy status").contains("halted").then_some(())
+    });
     failing.fails("rumormill deploy resume --stalled shop/conf", 1, "is halted, not stalled");
     let _returning_sync = returning.spawn(SYNC);
     until_within(DRIFT_LIMIT, "the machine to wait", || {
