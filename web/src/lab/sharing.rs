@@ -224,7 +224,7 @@ fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
 
 fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
     let hint = "The scenario file contains the run up to this time. The command replays it, checks all \
-        properties, and prints the same trace hash as shown here. You can also drop the file on the \
+        properties, and prints the trace hash. You can also drop the file on the \
         dashboard to open it.";
     let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.last_copy, on);
     let file = offers(

@@ -5,8 +5,10 @@ use crate::format::{group, nodes};
 use crate::protocol::Command;
 use crate::setup::is_large;
 
-/// The memory of the whole tab for each node, in bytes. It is the measured figure of the largest preset, rounded up.
-const BYTES_PER_NODE: u64 = 120_000;
+/// The memory of the whole tab is about this base, which is mostly snapshots, plus an amount for each node. Both are in bytes,
+/// and are rounded up from the measured figures of the two largest presets.
+const BASE_BYTES: u64 = 400_000_000;
+const BYTES_PER_NODE: u64 = 80_000;
 
 /// The step in which the memory is stated, in megabytes.
 const MEMORY_STEP_MB: u64 = 100;
@@ -38,8 +40,8 @@ impl Simulation {
     pub fn memory_warning(&self) -> Option<String> {
         self.held_start.as_ref()?;
         let count = self.viewer.nodes();
-        let megabytes =
-            (u64::from(count) * BYTES_PER_NODE).div_ceil(1_000_000).next_multiple_of(MEMORY_STEP_MB);
+        let bytes = BASE_BYTES + u64::from(count) * BYTES_PER_NODE;
+        let megabytes = bytes.div_ceil(1_000_000).next_multiple_of(MEMORY_STEP_MB);
         Some(format!(
             "Simulating {} needs about {} MB of memory. A partition, or many failures, can need several times as much.",
             nodes(count),
