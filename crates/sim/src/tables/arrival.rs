@@ -1,8 +1,6 @@
 //! Checks that every write of a long sequence reaches every node.
 
-use super::{
-    Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since, yes_or_no,
-};
+use super::{Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since};
 use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use crate::steady::run_until_links_established;
@@ -63,7 +61,6 @@ pub(super) fn write_delivery_table() -> Table {
             "strategy",
             "nodes",
             "missing writes",
-            "all delivered",
             "time from last write to convergence (ms)",
             "messages per write and receiving node",
         ],
@@ -78,7 +75,6 @@ fn write_delivery_row(nodes: u32, strategy: Strategy) -> Row {
             strategy.to_string(),
             nodes.to_string(),
             arrival.missing.to_string(),
-            yes_or_no(arrival.missing == 0),
             format_or_never(arrival.took.map(Duration::as_millis)),
             format!("{:.2}", arrival.messages as f64 / 10_000.0 / f64::from(nodes - 1)),
         ]

@@ -50,11 +50,8 @@ pub(super) fn concurrent_writes_table() -> Table {
         about: "Several nodes write the same key in the same microsecond. The table counts all messages \
                 that these writes cause (rumors, digests, deltas, announcements, grafts and prunes) \
                 until 5 s after the cluster has converged and no payload is in flight. These are the \
-                first writes of the run, so Plumtree has not built its tree yet. The results cover \
-                seeds 1 to 3. The cost is linear in nodes and writes if the last column does not grow.\n\n\
-                **Comparison (measured outside this simulator).** Riak Core's gossip protocol needed \
-                95,794 messages for 16 writes on 16 nodes, and did not converge within 300 s for 8 \
-                writes on 32 nodes.",
+                first writes of the run, so Plumtree has not built its tree yet. The results cover seeds \
+                1 to 3. The cost is linear in nodes and writes if the last column does not grow.",
         columns: &[
             "strategy",
             "nodes",

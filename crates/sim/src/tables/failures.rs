@@ -14,14 +14,14 @@ pub(super) fn mass_failure_table() -> Table {
         name: "failures",
         title: "Plumtree after a simultaneous failure of 10 % to 80 % of the nodes",
         about: "The cluster has 300 nodes, a latency of 10 ms and default anti-entropy repair (seed 1). \
-                Random survivors send five broadcasts, one per second, immediately after the failure \
-                and again 40 s later, when the cluster has recovered. *Reach* is the fraction of \
-                survivors that receive a broadcast before the next one starts.\n\n\
+                Random survivors send five broadcasts, one per second, immediately after the failure and \
+                again 40 s later, when the cluster has recovered. *Reach* is the fraction of survivors \
+                that receive a broadcast before the next one starts.\n\n\
                 **Comparison (published).** The papers on HyParView (Leitão, Pereira and Rodrigues, DSN \
                 2007) and on Plumtree, which builds on it (SRDS 2007), plot reliability against the \
-                fraction of failed nodes for 10,000 nodes. No values were read off their plots. As in \
-                HyParView, a Rumormill node replaces a neighbour as soon as the connection to it \
-                breaks. Unlike in HyParView, it knows all members, so it always finds a replacement.",
+                fraction of failed nodes for 10,000 nodes. As in HyParView, a Rumormill node replaces a \
+                neighbour as soon as the connection to it breaks. Unlike in HyParView, it knows all \
+                members, so it always finds a replacement.",
         columns: &[
             "failed nodes",
             "reach of first broadcast",

@@ -57,13 +57,9 @@ pub(super) fn false_deaths_after_partition_table() -> Table {
         name: "heal",
         title: "False positives when a partition heals",
         about: "A partition isolates one of 6 nodes, or 2 to 24 of 50 nodes. It lasts between half the \
-                maximum suspicion timeout and 15 s more than that timeout, and the network loses up to \
-                1 % of all frames. Each row covers 1,000 seeds. The table counts the runs in which a \
-                node marked a running member as down although it could always reach that member.\n\n\
-                **Comparison (published, from kinship's simulator).** kinship had a false death in 429 \
-                of 1,000 runs before its authors fixed the problem, and in none afterwards. They report \
-                that memberlist behaves like kinship before the fix \
-                (`bytevader/kinship/docs/results/heal-flap.md`).",
+                maximum suspicion timeout and 15 s more than that timeout, and the network loses up to 1 \
+                % of all frames. Each row covers 1,000 seeds. The table counts the runs in which a node \
+                marked a running member as down although it could always reach that member.",
         columns: &["nodes", "runs with a false death, of 1,000"],
         rows: vec![row(6), row(50)],
     }

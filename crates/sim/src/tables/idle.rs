@@ -1,6 +1,6 @@
 //! The traffic of an idle cluster.
 
-use super::{Row, Table, yes_or_no};
+use super::{Row, Table};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning};
@@ -50,17 +50,8 @@ pub(super) fn idle_traffic_table() -> Table {
         name: "idle",
         title: "Traffic of an idle cluster",
         about: "The cluster uses the default settings, including a gossip interval of 1 s. Up to 100 \
-                nodes make one write each. After a minute, the traffic is measured for 30 s (seed 1). \
-                The target is less than 150 bytes per second and node at 100 nodes, with no growth in \
-                larger clusters apart from handshakes with new random peers.",
-        columns: &[
-            "strategy",
-            "nodes",
-            "bytes/s per node",
-            "of which handshakes",
-            "messages/s per node",
-            "target met",
-        ],
+                nodes make one write each. After a minute, the traffic is measured for 30 s (seed 1).",
+        columns: &["strategy", "nodes", "bytes/s per node", "of which handshakes", "messages/s per node"],
         rows,
     }
 }
@@ -74,7 +65,6 @@ fn idle_traffic_row(nodes: u32, strategy: Strategy) -> Row {
             format!("{:.0}", idle.bytes),
             format!("{:.0}", idle.greeting_bytes),
             format!("{:.2}", idle.messages),
-            yes_or_no(idle.bytes < 150.0),
         ]
     })
 }

@@ -75,7 +75,7 @@ pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
          a simulated network with a virtual clock, so times exclude CPU and operating system overhead. \
          Byte counts cover protocol frames and exclude transport overhead. For measurements of real \
          nodes, see [benchmarks.md](benchmarks.md).\n\n\
-         Paragraphs labelled **Comparison** quote theoretical, published or separately measured \
+         Paragraphs labelled **Comparison** quote theoretical or published \
          figures. They do not come from this simulator and were obtained under different conditions, so \
          use them only as a rough reference.\n\n\
          `cargo xtask tables` generates this page from the code and the seeds given below. The same \
@@ -129,8 +129,4 @@ fn run_until_true(sim: &mut Sim, allowed: Duration, mut holds: impl FnMut(&Sim) 
 
 fn format_or_never<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "never".into(), |value| value.to_string())
-}
-
-fn yes_or_no(met: bool) -> String {
-    if met { "yes" } else { "**no**" }.into()
 }

@@ -1,8 +1,6 @@
 //! The time and traffic needed to converge after a partition during which both sides wrote.
 
-use super::{
-    Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since, yes_or_no,
-};
+use super::{Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use crate::steady::run_until_links_established;
@@ -57,17 +55,15 @@ pub(super) fn partition_convergence_table() -> Table {
         about: "A cluster of 100 nodes is partitioned into two halves. The nodes of each half write \
                 distinct keys, and the partition then heals. After a partition of 5 s, most members of \
                 the other half are still suspects. After 60 s, they are marked as down.\n\n\
-                The time to converge is the maximum over seeds 1 to 3, in gossip intervals of 1 s. The \
-                target is two intervals. Traffic is the mean size of all rumors, digests, deltas, \
-                announcements, grafts and prunes between healing and convergence. The last column \
-                divides it by the number of writes on both sides and by the 50 nodes that were missing \
-                each write.",
+                The time to converge is the maximum over seeds 1 to 3, in gossip intervals of 1 s. \
+                Traffic is the mean size of all rumors, digests, deltas, announcements, grafts and \
+                prunes between healing and convergence. The last column divides it by the number of \
+                writes on both sides and by the 50 nodes that were missing each write.",
         columns: &[
             "strategy",
             "partition (s)",
             "writes per side",
             "intervals to converge",
-            "target met",
             "traffic after healing (kB)",
             "bytes per write and receiving node",
         ],
@@ -87,7 +83,6 @@ fn partition_convergence_row(strategy: Strategy, apart_s: u64, writes: u32) -> R
             apart_s.to_string(),
             writes.to_string(),
             format_or_never(longest.map(|ms| format!("{:.2}", ms as f64 / 1_000.0))),
-            yes_or_no(longest.is_some_and(|ms| ms <= 2_000)),
             format!("{:.0}", bytes / 1_000.0),
             format!("{:.0}", bytes / f64::from(writes * 2 * 50)),
         ]

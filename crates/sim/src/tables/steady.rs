@@ -25,10 +25,9 @@ pub(super) fn steady_state_broadcast_table() -> Table {
                 counts are per broadcast.\n\n\
                 **Comparison (published).** The Plumtree paper (Leitão, Pereira and Rodrigues, SRDS \
                 2007, §4) plots results for 10,000 nodes, with a redundancy near 0 for a single sender \
-                in the steady state. No values were read off its plots. The simulator of iroh-gossip \
-                reports a redundancy of 0.09 and 5 hops for a single sender at 100 nodes. For random \
-                senders it reports 0.38 and 9.5 hops at 100 nodes, and 0.43 and 19.6 hops at 1,000 \
-                nodes.",
+                in the steady state. The simulator of iroh-gossip reports a redundancy of 0.09 and 5 \
+                hops for a single sender at 100 nodes. For random senders it reports 0.38 and 9.5 hops \
+                at 100 nodes, and 0.43 and 19.6 hops at 1,000 nodes.",
         columns: &[
             "strategy",
             "nodes",

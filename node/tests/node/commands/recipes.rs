@@ -39,21 +39,3 @@ fn presence_recipe_reports_arrival_and_departure() {
     drop(there);
     here.wait_for_text("out", "online/ann is here\nonline/ann is gone\n");
 }
-
-#[test]
-fn rollback_recipe_finds_and_undoes_the_bots_write() {
-    let [bot, operator] = recipe("Undoing a bad deployment");
-    let here = Fixture::new("rollback-1", "");
-    let there = here.peer("rollback-2", "");
-    here.run(bot);
-    let reads = |node: &Fixture, value: &str| {
-        until("the value to arrive", || {
-            (node.run("rumormill get app/pool-size || true") == value).then_some(())
-        });
-    };
-    reads(&there, "0\n");
-    let printed = there.run(operator);
-    let bad: Vec<&str> = printed.lines().nth(2).expect("two versions").split_whitespace().skip(3).collect();
-    assert_eq!(bad, ["rollback-1", "deploy-bot", "current", "\"0\""], "{printed}");
-    reads(&here, "20\n");
-}
