@@ -137,7 +137,7 @@
 //!
 //! The crate is layered. Each module owns its state and depends only on modules that precede it in this list:
 //! the basic types ([`time`], [`id`], [`config`], …), [`state`], [`store`], [`membership`], [`broadcast`],
-//! [`wire`], [`transport`], `sync`, and [`engine`], which connects them.
+//! [`wire`], [`transport`], a private module for anti-entropy, and [`engine`], which connects them.
 
 #![no_std]
 #![forbid(unsafe_code)]

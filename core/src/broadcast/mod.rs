@@ -1,7 +1,8 @@
 //! Eager dissemination: selects the peers to which a new write is forwarded.
 //!
-//! The strategies are range broadcast (`ranges`), a computed k-ary tree (`tree`) and Plumtree (`plumtree`).
-//! `Broadcast` holds their state, and `router` selects the targets. The engine sends the messages.
+//! [`Strategy`](crate::Strategy) selects range broadcast, a computed k-ary [`tree`] or Plumtree.
+
+// `Broadcast` holds the state of `ranges`, `tree` and `plumtree`, and `router` selects the targets. The engine sends the messages.
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod overlay;

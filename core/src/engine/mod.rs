@@ -1,24 +1,24 @@
 //! The gossip protocol of one node, as a state machine that performs no I/O. See [`Engine`].
-//!
-//! The engine connects the lower layers, which own most of the state. The private modules are:
-//!
-//! | modules | responsibility |
-//! |---|---|
-//! | `rounds`, `random_gossip` | the steps of a round, and the choice of its gossip partners; start here |
-//! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
-//! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
-//! | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
-//! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
-//! | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
-//! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
-//! | `exchange`, `members`, `merge`, `divergence` | received messages, member records, detecting merged clusters and diverged states |
-//! | `detect`, `missing_members`, `deadline` | failure detection, probing suspects and lost members, timers |
-//! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
-//! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
-//! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
-//! | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
-//! | `guard_hooks`, `preview` | the calls with which the agent holds back old data, imitating a future version |
-//! | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
+
+// The engine connects the lower layers, which own most of the state. The private modules are:
+//
+// | modules | responsibility |
+// |---|---|
+// | `rounds`, `random_gossip` | the steps of a round, and the choice of its gossip partners; start here |
+// | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
+// | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+// | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
+// | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
+// | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
+// | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
+// | `exchange`, `members`, `merge`, `divergence` | received messages, member records, detecting merged clusters and diverged states |
+// | `detect`, `missing_members`, `deadline` | failure detection, probing suspects and lost members, timers |
+// | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
+// | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
+// | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
+// | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
+// | `guard_hooks`, `preview` | the calls with which the agent holds back old data, imitating a future version |
+// | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
 
 mod membership;
 mod replication;
@@ -93,6 +93,16 @@ use membership::name_conflict::NameClaimant;
 /// The engine has no clock, sockets or threads. A driver supplies the time with every call and performs the
 /// I/O. The same seed and the same calls always produce the same outputs.
 ///
+/// Most programs need only these methods:
+///
+/// | Methods | Purpose |
+/// |---|---|
+/// | [`new`](Self::new) | Creates the engine |
+/// | [`handle`](Self::handle), [`poll`](Self::poll), [`next_notice`](Self::next_notice), [`deadline`](Self::deadline) | Drive it, in the order below |
+/// | [`write`](Self::write), or [`set`](Self::set) for a [`Store`](crate::Store) | Change the state |
+/// | [`state`](Self::state), [`members`](Self::members) | Read the state and the member list |
+/// | [`join`](Self::join), [`leave`](Self::leave) | Add a seed node, and leave the cluster |
+///
 /// # Call order
 ///
 /// A driver repeats these steps:
@@ -108,8 +118,8 @@ use membership::name_conflict::NameClaimant;
 /// produce output and move the deadline. Several calls in step 1 may precede them, which lets the engine
 /// combine updates into fewer messages. Methods that take `&self` can be called at any time.
 ///
-/// The `now` arguments must come from one monotonic clock. After [`Event::Stopped`], the engine ignores all
-/// input and has no deadline.
+/// The `now` arguments must come from one monotonic clock, such as the Unix time of the start plus the elapsed time. After
+/// [`Event::Stopped`], the engine ignores all input and has no deadline.
 #[derive(Debug, Clone)]
 pub struct Engine<S: State> {
     config: EngineConfig,
@@ -181,9 +191,9 @@ impl<S: State> Engine<S> {
     /// Creates an engine that knows only itself and its seeds.
     ///
     /// Each start of a node needs a larger [`generation`](EngineConfig::generation), and `state` must write under the same
-    /// one. `seed` initialises the random number generator, and should differ between nodes.
-    pub fn new(config: EngineConfig, state: S, seed: u64, now: Instant) -> Result<Self, ConfigError> {
-        Self::with_members(config, state, Members::default(), seed, now)
+    /// one. `random_seed` initialises the random number generator, and should differ between nodes.
+    pub fn new(config: EngineConfig, state: S, random_seed: u64, now: Instant) -> Result<Self, ConfigError> {
+        Self::with_members(config, state, Members::default(), random_seed, now)
     }
 
     /// Creates an engine that already knows `members`, for example at the start of a simulation.

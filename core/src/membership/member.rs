@@ -100,12 +100,12 @@ pub struct Member {
     /// Identifies one run of the node. If two nodes have the same name, the one that started earlier keeps
     /// it.
     pub generation: Generation,
-    /// The address at which the member can be dialled. A member without one is a client node: it gossips only
-    /// with its relay and is not on the ring.
+    /// The address at which the member can be dialled. A member without one is a client node, such as a browser. It
+    /// gossips only with its relay, and is not on the *ring*, the order of members from which broadcast trees are built.
     pub address: Option<Address>,
     /// The member to which a client node is connected.
     pub relay: Option<NodeId>,
-    /// The members whose probes failed, if this member is suspected. Limited to the [`ACCUSERS_MAX`] names
+    /// The members whose probes failed, if this member is suspected. Limited to the four names
     /// that sort first.
     #[serde(deserialize_with = "record::bounded::<ACCUSERS_MAX, _, _>")]
     pub accusers: Vec<NodeId>,

@@ -34,8 +34,8 @@ impl Hlc {
     /// Advances the clock and returns the timestamp for a local write at `now`.
     ///
     /// If this clock is more than [`AHEAD_MAX`] ahead of `now`, the wall clock must have been set back, and
-    /// this clock restarts at `now`. Going backwards is safe because timestamps only order concurrent writes.
-    /// A write always supersedes the writes that its node has already seen.
+    /// this clock restarts at `now`. A state must therefore use timestamps only to order concurrent writes, as
+    /// [`Text`](crate::Text) does. A write must supersede the writes that its node has seen, even those with later timestamps.
     pub fn tick(&mut self, now: Instant) -> Self {
         let is_believable = self.0 <= (now + AHEAD_MAX).as_micros();
         self.0 = if is_believable { now.as_micros().max(self.0.saturating_add(1)) } else { now.as_micros() };

@@ -1,6 +1,6 @@
 //! Checks an implementation of [`State`] in a test.
 
-use super::{Comparison, Merged, State};
+use super::{Comparison, Merged, Part, State, WriteId};
 use crate::base::record;
 use crate::id::{Generation, NodeId, Writer};
 use crate::time::{Duration, Instant};
@@ -25,7 +25,7 @@ const REQUESTS_MAX: usize = 1_000;
 ///
 /// - `create` returns an empty state that writes under the given ID.
 /// - `write` makes one local write, which must change the state. It receives a number, which counts from 1, and the time. Use
-///   the number to vary the operation, and let some writes conflict, for example by using only two keys.
+///   the number to vary the operation. If the state has keys, alternate between two of them, so that concurrent writes conflict.
 /// - `read` returns the contents that must be equal on all replicas.
 ///
 /// | Method | Law |
@@ -33,12 +33,14 @@ const REQUESTS_MAX: usize = 1_000;
 /// | [`version`](State::version) | The hashes of two replicas are equal exactly if they have the same writes. |
 /// | [`compare`](State::compare) | It returns `Equal` exactly for such replicas, finds the one that is ahead, and gives opposite results on the two sides. |
 /// | [`delta`](State::delta) | Repeated requests deliver all missing writes. |
-/// | [`merge`](State::merge) | It accepts every delta. Order and repetition do not affect the result, once anti-entropy has filled any gaps. |
+/// | [`merge`](State::merge) | It accepts every delta. Order and repetition do not affect the result, once anti-entropy has filled any gaps. A write that follows a lost one does not hide that loss. |
 /// | [`Merged::news`] | It contains each new write, and is `None` for a repeated delta. |
+/// | [`WriteId`] | Each write has an ID that no earlier write had. |
+/// | [`Writer`] | A node that restarts empty with a larger generation can write before it has synchronised. |
 /// | [`join`](State::join) | A joined delta has the effect of its parts. |
 /// | Encoding | Digests and deltas can be encoded and decoded, and fit in a message. |
 ///
-/// The check makes 36 writes, so it cannot show that the deltas of a large state fit in a message. It does not call `marshal`,
+/// The check makes 43 writes, so it cannot show that the deltas of a large state fit in a message. It does not call `marshal`,
 /// `unmarshal` or the optional methods. [The module's example](super#example) uses it.
 ///
 /// # Panics
@@ -54,6 +56,7 @@ pub fn assert_state_laws<S: State, V: PartialEq + Debug>(
         write: &mut write,
         read: &read,
         deltas: Vec::new(),
+        write_ids: Vec::new(),
         now: Instant::ZERO + Duration::from_secs(1),
     };
     let mut replicas = ["a", "b", "c"].map(|name| check.create(name));
@@ -65,11 +68,16 @@ pub fn assert_state_laws<S: State, V: PartialEq + Debug>(
         check.write_concurrently(&mut replicas);
         check.repair_all(&mut replicas);
     }
+    for _ in 0..replicas.len() {
+        check.lose_a_write(&mut replicas);
+        replicas.rotate_left(1);
+    }
     let [expected, ..] = &mut replicas;
     check.replay_in_order(expected);
     check.replay_in_reverse(expected);
     check.replay_joined(expected);
     check.repair_empty_replica(expected);
+    check.write_after_restart(&mut replicas[1]);
 }
 
 type WriteFunction<'a, S> = dyn FnMut(&mut S, u64, Instant) -> Merged<<S as State>::Delta> + 'a;
@@ -81,6 +89,7 @@ struct Check<'a, S: State, V> {
     read: &'a dyn Fn(&S) -> V,
     /// The delta of each write, oldest first.
     deltas: Vec<S::Delta>,
+    write_ids: Vec<WriteId>,
     now: Instant,
 }
 
@@ -89,7 +98,12 @@ impl<S: State, V: PartialEq + Debug> Check<'_, S, V> {
     #[track_caller]
     fn broadcast(&mut self, [writer, relay, last]: &mut [S; 3]) {
         self.now = self.now + Duration::from_millis(1);
-        let delta = self.write(writer);
+        let earlier_ids = self.write_ids.clone();
+        let Part { delta, writes } = self.write(writer);
+        assert!(
+            writes.iter().any(|id| !earlier_ids.contains(id)),
+            "each write needs a new `WriteId`, or Plumtree ignores it, but {delta:?} has {writes:?}"
+        );
         self.assert_ahead(writer, relay);
         let Some(news) = self.merge(relay, &delta).news else {
             panic!(
@@ -194,19 +208,56 @@ impl<S: State, V: PartialEq + Debug> Check<'_, S, V> {
         );
     }
 
+    /// Delivers only the second of two writes of the first replica, and then repairs the others.
+    #[track_caller]
+    fn lose_a_write(&mut self, [writer, receiver, other]: &mut [S; 3]) {
+        self.now = self.now + Duration::from_millis(1);
+        self.write(writer);
+        self.now = self.now + Duration::from_millis(1);
+        let second = self.write(writer);
+        self.merge(receiver, &second.delta);
+        self.repair(receiver, writer);
+        self.assert_equal(
+            writer,
+            receiver,
+            "after a lost delta, `merge` must not record the lost write as seen, for example by raising a version vector past it",
+        );
+        self.repair(other, writer);
+    }
+
+    /// Restarts the replica `a` without its data, lets it write, and synchronises it with `peer`.
+    #[track_caller]
+    fn write_after_restart(&mut self, peer: &mut S) {
+        self.now = self.now + Duration::from_millis(1);
+        let mut restarted = self.create_generation("a", Generation(2));
+        self.write(&mut restarted);
+        self.repair(peer, &mut restarted);
+        self.repair(&mut restarted, peer);
+        self.assert_equal(
+            peer,
+            &mut restarted,
+            "a state must identify its writes by the whole `Writer`, because a restarted node differs only in its generation",
+        );
+    }
+
     fn create(&self, name: &str) -> S {
+        self.create_generation(name, Generation(1))
+    }
+
+    fn create_generation(&self, name: &str, generation: Generation) -> S {
         let node = NodeId::new(name).expect("a literal that is a valid name");
-        (self.create)(Writer { node, generation: Generation(1) })
+        (self.create)(Writer { node, generation })
     }
 
     #[track_caller]
-    fn write(&mut self, replica: &mut S) -> S::Delta {
+    fn write(&mut self, replica: &mut S) -> Part<S::Delta> {
         let number = self.deltas.len() as u64 + 1;
         let Some(news) = (self.write)(replica, number, self.now).news else {
             panic!("a local write must change the state and return `news`, but write {number} returned none");
         };
         self.deltas.push(news.delta.clone());
-        news.delta
+        self.write_ids.extend(&news.writes);
+        news
     }
 
     #[track_caller]

@@ -251,7 +251,7 @@ pub struct DecodeError;
 ///
 /// For a value of at most 64 KiB, [`Merge`](crate::Merge) needs only one method, and also works on a native node.
 ///
-/// Digests and deltas are encoded with [postcard], which stores no field names. Their types must be the same on all nodes, and
+/// Digests and deltas are encoded with [postcard](https://docs.rs/postcard), which stores no field names. Their types must be the same on all nodes, and
 /// must not use serde's `skip_serializing_if`, `flatten` or `untagged`. Each must fit in one message of
 /// [8 MiB](crate::wire::FRAME_BYTES_MAX). The engine reports a violation as
 /// [`Notice::MessageNotSent`](crate::engine::Notice::MessageNotSent) or
@@ -285,7 +285,11 @@ pub trait State: Sized {
     ///
     /// If the delta contained anything new, return that in [`Merged::news`], with the IDs of its writes. The engine forwards
     /// nothing else, so without it a write stops after one hop and waits for anti-entropy. For a delta that changes nothing, return
-    /// [`Merged::default`], or it could circulate forever. Each entry of [`Merged::changes`] becomes an event.
+    /// [`Merged::default`], or it could circulate forever. The other fields of [`Merged`] are optional. Each entry of
+    /// [`Merged::changes`] becomes an event, so a state without keys can report its changes under one constant key.
+    ///
+    /// A delta can also be lost. If a write arrives before an earlier one of the same writer, the digest must not claim both, or
+    /// anti-entropy never delivers the earlier one. The simplest remedy is to ignore the early write, which anti-entropy sends again.
     ///
     /// If `only` is set, the sender is a client that may submit only its own writes. Only writes with that
     /// writer ID may then be accepted.
@@ -297,7 +301,7 @@ pub trait State: Sized {
     ) -> Result<Merged<Self::Delta>, InvalidDelta>;
 
     /// Updates a delta in a send queue. Subtracts the time that it has `waited` from any TTLs in it, and then
-    /// coalesces `more` into it.
+    /// coalesces `more` into it. This is unrelated to joining a cluster.
     fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
 
     /// Serializes the whole state, for a driver that saves it. The engine does not call this.
@@ -324,7 +328,7 @@ pub trait State: Sized {
     }
 
     /// Like [`delta`](Self::delta), but aims at no more than `bytes_max` bytes, so that a slow link delivers the result soon.
-    /// The default implementation ignores that limit.
+    /// A state that does not override this method ignores that limit.
     fn delta_within(
         &self,
         theirs: &Self::Digest,

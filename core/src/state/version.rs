@@ -26,6 +26,8 @@ impl VersionVector {
     }
 
     /// Raises the sequence number for `writer` to `sequence`. Does nothing if it is already at least as high.
+    ///
+    /// The vector then claims all earlier writes of `writer` too, so raise it only if the state contains or supersedes them.
     pub fn raise(&mut self, writer: &Writer, sequence: u64) {
         let before = self.sequence(writer);
         if sequence > before {

@@ -8,25 +8,25 @@
 //! A *writer* is one start of one node. Its *writer ID* ([`Writer`]) consists of the node's name and
 //! generation. Each write is identified by a *dot*, which is a writer ID and a sequence number. The *causal
 //! context* is the set of dots that a replica has seen.
-//!
-//! This file defines the map and `Store::change_entry`, through which every modification goes. Read the other
-//! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
-//! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
-//! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
-//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `estimates`,
-//! `expiry_queries`, `read`, `dependencies`, `save`, `replacement` and `facts`.
-//!
-//! The tests check these invariants after every step:
-//!
-//! 1. A write is stored under exactly one entry key, once.
-//! 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
-//! 3. `expiring_values` contains exactly the values with a TTL, `tombstones` the tombstones, and
-//!    `counter_tombstones` the counter tombstones, each with its expiry time. Estimated tombstones are in
-//!    `estimates` instead, which lists only stored writes.
-//! 4. Every live write is in the causal context or is unconfirmed.
-//! 5. `set_and_counter_totals`, `visible_value_count`, `key_and_value_bytes` and `permanent_values_hash`
-//!    match the entries, and no entry is empty.
-//! 6. The cached hash and write count of the causal context match the writes seen from each writer.
+
+// This file defines the map and `Store::change_entry`, through which every modification goes. Read the other
+// modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
+// their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
+// of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
+// `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `estimates`,
+// `expiry_queries`, `read`, `dependencies`, `save`, `replacement` and `facts`.
+//
+// The tests check these invariants after every step:
+//
+// 1. A write is stored under exactly one entry key, once.
+// 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
+// 3. `expiring_values` contains exactly the values with a TTL, `tombstones` the tombstones, and
+//    `counter_tombstones` the counter tombstones, each with its expiry time. Estimated tombstones are in
+//    `estimates` instead, which lists only stored writes.
+// 4. Every live write is in the causal context or is unconfirmed.
+// 5. `set_and_counter_totals`, `visible_value_count`, `key_and_value_bytes` and `permanent_values_hash`
+//    match the entries, and no entry is empty.
+// 6. The cached hash and write count of the causal context match the writes seen from each writer.
 
 mod runs;
 mod context;

@@ -475,35 +475,35 @@ pub struct StatusReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageKind {
-    /// See [`Hello`].
+    /// The handshake, which is the first message on a link.
     Hello,
-    /// See [`Message::Summary`].
+    /// The hashes of the sender's state and member list. It starts a comparison, and also serves as a probe.
     Summary,
-    /// See [`Message::InSync`].
+    /// The response to a summary if the states are equal.
     InSync,
-    /// See [`Message::Deferred`].
+    /// A response to a summary that has no result of a comparison.
     Deferred,
-    /// See [`Message::Digest`].
+    /// A description of the writes that the sender has seen.
     Digest,
-    /// See [`Message::Delta`].
+    /// The writes that the receiver is missing.
     Delta,
-    /// See [`Message::Rumor`].
+    /// A broadcast of new writes.
     Rumor,
-    /// See [`Message::Members`].
+    /// Member records.
     Members,
-    /// See [`Message::Survey`].
+    /// A status request.
     Survey,
-    /// See [`Message::Report`].
+    /// The response to a status request.
     Report,
-    /// See [`Message::ProbeRequest`].
+    /// A request to probe a third member.
     ProbeRequest,
-    /// See [`Message::ProbeReply`].
+    /// The result of that probe.
     ProbeReply,
-    /// See [`Message::Announce`].
+    /// The IDs of writes that the sender has (Plumtree's `IHAVE`).
     Announce,
-    /// See [`Message::Graft`].
+    /// A request for announced writes.
     Graft,
-    /// See [`Message::Prune`].
+    /// A request to send only announcements from now on.
     Prune,
 }
 

@@ -1,6 +1,6 @@
 //! The wire protocol: message types, their encoding and close codes.
 //!
-//! Each end of a link sends one [`Hello`], followed by numbered frames that contain a message's type, length
+//! Each end of a link sends one handshake, followed by numbered frames that contain a message's type, length
 //! and body. Receivers skip unknown message types, and unknown fields at the end of a body or record, so
 //! later versions can add them.
 

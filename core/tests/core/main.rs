@@ -22,6 +22,7 @@ mod ranges;
 mod redial;
 mod rollout_format;
 mod state_laws;
+mod vector_state_laws;
 mod vectors;
 mod wire;
 
