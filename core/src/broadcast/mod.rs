@@ -1,6 +1,6 @@
 //! Eager dissemination: selects the peers to which a new write is forwarded.
 //!
-//! [`Strategy`](crate::Strategy) selects range broadcast, a computed k-ary [`tree`] or Plumtree.
+//! [`Strategy`] selects range broadcast, a computed k-ary [`tree`] or Plumtree.
 
 // `Broadcast` holds the state of `ranges`, `tree` and `plumtree`, and `router` selects the targets. The engine sends the messages.
 

@@ -60,17 +60,15 @@ pub fn assert_state_laws<S: State, V: PartialEq + Debug>(
         now: Instant::ZERO + Duration::from_secs(1),
     };
     let mut replicas = ["a", "b", "c"].map(|name| check.create(name));
-    for _ in 0..CYCLES {
-        for _ in 0..replicas.len() {
-            check.broadcast(&mut replicas);
-            replicas.rotate_left(1);
-        }
-        check.write_concurrently(&mut replicas);
-        check.repair_all(&mut replicas);
-    }
+    // The basic laws come first, because their messages are the most specific.
+    check.run_cycle(&mut replicas);
     for _ in 0..replicas.len() {
         check.lose_a_write(&mut replicas);
         replicas.rotate_left(1);
+    }
+    // Concurrent writes come last, because later writes to their keys would hide a wrong order from the replays.
+    for _ in 1..CYCLES {
+        check.run_cycle(&mut replicas);
     }
     let [expected, ..] = &mut replicas;
     check.replay_in_order(expected);
@@ -94,6 +92,16 @@ struct Check<'a, S: State, V> {
 }
 
 impl<S: State, V: PartialEq + Debug> Check<'_, S, V> {
+    #[track_caller]
+    fn run_cycle(&mut self, replicas: &mut [S; 3]) {
+        for _ in 0..replicas.len() {
+            self.broadcast(replicas);
+            replicas.rotate_left(1);
+        }
+        self.write_concurrently(replicas);
+        self.repair_all(replicas);
+    }
+
     /// Sends one write from the first replica through the second to the third.
     #[track_caller]
     fn broadcast(&mut self, [writer, relay, last]: &mut [S; 3]) {
