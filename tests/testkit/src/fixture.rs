@@ -14,7 +14,7 @@ const RECIPES: &str = include_str!("../../../docs/reference/recipes.md");
 
 /// Returns the two code blocks in the section of `docs/reference/recipes.md` whose title starts with `heading`.
 pub fn recipe(heading: &str) -> [&'static str; 2] {
-    assert_eq!(RECIPES.matches("\n## ").count(), 6, "each recipe needs a test");
+    assert_eq!(RECIPES.matches("\n## ").count(), 5, "each recipe needs a test");
     let section = RECIPES.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");
     let blocks =
         section.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("lines").1);
