@@ -309,7 +309,11 @@ pub(super) async fn assert_quiet_console_except(browser: &Browser, refusing: &[S
     let mut messages = browser.console().await;
     messages.retain(|message| matches!(message.level.as_str(), "SEVERE" | "WARNING"));
     let is_about = |text: &str, at: &String| {
-        text.contains(&format!("'ws://{at}/observe' failed"))
+        // A request to any route can be in progress when its node stops.
+        let is_network_error = text.starts_with(&format!("http://{at}/api/v1/"))
+            && text.contains("Failed to load resource: net::");
+        is_network_error
+            || text.contains(&format!("'ws://{at}/observe' failed"))
             || text.starts_with(&format!("http://{at}/api/v1/status - Failed to load resource"))
             || text.starts_with(&format!("http://{at}/api/v1/rollouts - Failed to load resource"))
             || text.starts_with(&format!("http://{at}/api/v1/deployments - Failed to load resource"))
