@@ -64,9 +64,11 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     Ok(())
 }
 
+/// Returns the command that tests the dependent. It cannot run offline: cargo also resolves optional dependencies, and
+/// `preserve_order` needs packages that the workspace's lock file does not list.
 fn test_command(project: &Project, directory: &Path) -> Command {
     let mut command = project.cargo();
-    command.args(["test", "--quiet", "--offline", "--manifest-path"]).arg(directory.join("Cargo.toml"));
+    command.args(["test", "--quiet", "--manifest-path"]).arg(directory.join("Cargo.toml"));
     command.arg("--target-dir").arg(project.target());
     command
 }
