@@ -12,7 +12,7 @@ use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::server;
 use crate::handle::{NodeHandle, ShutdownGuard};
-use crate::os::sockets::ExclusiveListener;
+use crate::os::sockets::{ExclusiveListener, lengthen_accept_queue};
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::Router;
@@ -110,6 +110,7 @@ pub(crate) async fn bind(listen: &str) -> io::Result<ExclusiveListener> {
         places = places.into_iter().map(without_ipv6_wildcard).collect();
     }
     let socket = TcpListener::bind(&places[..]).await?;
+    lengthen_accept_queue(&socket);
     Ok(ExclusiveListener::new(socket))
 }
 

@@ -39,6 +39,14 @@ impl Drop for ExclusiveListener {
     }
 }
 
+/// Lets a burst of connections wait until the node accepts them. By default the kernel queues 128, and each further client
+/// tries again only after a second.
+pub(crate) fn lengthen_accept_queue(listener: &TcpListener) {
+    const QUEUED_CONNECTIONS_MAX: i32 = 1_024;
+    // A system that cannot change the length keeps its default, and the listener works with it.
+    let _ = socket2::SockRef::from(listener).listen(QUEUED_CONNECTIONS_MAX);
+}
+
 /// Limits the data that the kernel queues for a client that does not read. By default it queues several megabytes, which
 /// count towards a container's memory. Data in flight is not limited, so fast connections keep their throughput.
 #[cfg(target_os = "linux")]

@@ -54,6 +54,41 @@ async fn idle_connection_flood_does_not_block_clients() {
     }
 }
 
+/// The burst must fit in the kernel's queue, and must not evict a client that is only waiting for the node's thread.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn burst_of_connections_does_not_evict_the_client_before_it() {
+    /// How often the client lets all other tasks run before it sends its request, as it would during a handshake.
+    const CLIENT_TURNS: usize = 20;
+
+    rlimit::raise_limit();
+    let system_limit =
+        std::fs::read_to_string("/proc/sys/net/core/somaxconn").expect("Linux has the setting");
+    let system_limit: usize = system_limit.trim().parse().expect("a number");
+    let burst_size = system_limit.min(2 * STRANGERS_MAX) - 1;
+    let target = node("busy").start().await.expect("the node starts");
+
+    // These calls block the node's only thread, so all connections are waiting when it accepts the first.
+    let connect = || std::net::TcpStream::connect_timeout(&target.local_addr(), LIMIT);
+    let stream = connect().expect("the node listens");
+    let _burst: Vec<_> = (0..burst_size).map(|_| connect().expect("the kernel's queue has room")).collect();
+
+    stream.set_nonblocking(true).expect("the socket is open");
+    let mut stream = TcpStream::from_std(stream).expect("the socket is open");
+    let client = tokio::spawn(async move {
+        for _ in 0..CLIENT_TURNS {
+            tokio::task::yield_now().await;
+        }
+        stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n").await?;
+        let mut answer = [0; 12];
+        stream.read_exact(&mut answer).await?;
+        std::io::Result::Ok(answer)
+    });
+    let answer =
+        timeout(LIMIT, client).await.expect("a response in time").expect("the client does not panic");
+    assert_eq!(&answer.expect("the client is not evicted"), b"HTTP/1.1 200");
+}
+
 #[tokio::test]
 async fn incomplete_request_body_times_out() {
     let node = node("patient").start().await.expect("the node starts");

@@ -76,6 +76,10 @@ impl ConnectionPools {
         }))
     }
 
+    pub(in crate::http) fn unauthenticated_count(&self) -> usize {
+        self.unauthenticated_eviction_signals.lock().unwrap_or_else(PoisonError::into_inner).len()
+    }
+
     /// Returns the permits for a connection of `client`, or `None` if a limit is reached.
     fn acquire(&self, client: &Permissions) -> Option<Vec<Permit>> {
         let mut permits = Vec::new();

@@ -37,7 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, mpsc, watch};
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{sleep, timeout};
 use tokio_io_timeout::TimeoutStream;
 use tower_service::Service;
@@ -54,6 +54,12 @@ pub const CONNECTIONS_MAX: usize = 1_024;
 /// At 10,000 new connections per second, each still has 50 ms, which is enough to prove a key.
 #[doc(alias = "unauthenticated connections")]
 pub const STRANGERS_MAX: usize = 512;
+
+/// How many turns the other tasks get before newer connections can evict an unauthenticated one.
+///
+/// Accepting a connection takes one turn, but serving a request takes several. When half of the places are taken, the accept loop
+/// therefore fills the others in this many batches. Otherwise it would evict clients that are only waiting for the node.
+const TURNS_BEFORE_EVICTION: usize = 32;
 
 /// Time limit for a client to send the headers of its first request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -149,6 +155,9 @@ pub(super) async fn serve_with_limits(
     let handshake_turns = Arc::new(HandshakeTurns::new());
     let mut connections = JoinSet::new();
     let (tunnel_queue, mut new_tunnels) = mpsc::channel(unauthenticated_max);
+    let half_of_places = unauthenticated_max / 2;
+    let batch_size = half_of_places.div_ceil(TURNS_BEFORE_EVICTION);
+    let mut accepted_in_batch = 0;
     tokio::pin!(stop);
     loop {
         let accepted = tokio::select! {
@@ -178,6 +187,11 @@ pub(super) async fn serve_with_limits(
             }
         }
         while connections.try_join_next().is_some() {}
+        accepted_in_batch += 1;
+        if accepted_in_batch >= batch_size && pools.unauthenticated_count() >= half_of_places {
+            accepted_in_batch = 0;
+            yield_now().await;
+        }
     }
     drop(listener);
     draining.send_replace(true);
