@@ -129,17 +129,11 @@ impl Checks {
         fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))
     }
 
-    /// Prints the errors, which are hard to find in a long log, and a summary. Returns an error that lists the
-    /// failed checks.
+    /// Prints a summary and then the errors, which come last because a CI service may show only the end of a log.
+    /// Returns an error that lists the failed checks.
     pub(crate) fn finish(self) -> Result<()> {
         let outcomes = lock(&self.outcomes);
         let tests = lock(&self.tests);
-        let mut failed = Vec::new();
-        for Outcome { name, error, .. } in outcomes.iter() {
-            let Some(error) = error else { continue };
-            eprintln!("\n== failure in {name}\n{error:#}");
-            failed.push(name.as_str());
-        }
         let test_times = lock(&self.test_times);
         if !test_times.is_empty() {
             eprintln!("\n== slowest tests (tests overlap)");
@@ -150,6 +144,12 @@ impl Checks {
         tests.skipped.iter().for_each(|line| eprintln!("{line}"));
         if *tests != TestCounts::default() {
             eprintln!("{} passed, {} failed, {} skipped", tests.passed, tests.failed, tests.skipped.len());
+        }
+        let mut failed = Vec::new();
+        for Outcome { name, error, .. } in outcomes.iter() {
+            let Some(error) = error else { continue };
+            eprintln!("\n== failure in {name}\n{error:#}");
+            failed.push(name.as_str());
         }
         let is_fixable = failed.iter().any(|name| [FORMAT, LINTS].contains(name));
         let hint = if is_fixable { "; `cargo xtask fix` corrects formatting and simple lints" } else { "" };
