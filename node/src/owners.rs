@@ -18,7 +18,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn owners(&self, key: &str, count: usize) -> Result<Vec<NodeId>, Stopped> {
-        self.wait_until_ready().await?;
+        self.wait_for_data().await?;
         Ok(owners(key, count, &self.members().await?))
     }
 

@@ -98,7 +98,7 @@ impl NodeHandle {
             return Err(RateLimitError::Window);
         }
         let window = rumormill_core::Duration::from_millis(window.as_millis() as u64);
-        self.wait_until_ready().await?;
+        self.wait_for_data().await?;
         let name = name.to_owned();
         let node = self.0.clone();
         let opened = self.call_driver(move |driver| {

@@ -46,7 +46,7 @@ mod status;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;
 pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
-pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
+pub use crate::sync::first_sync::{ALONE_MIN, SeedPolicy, SyncState, SyncStatus};
 pub use connections::hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use connections::links::PASSING_LINKS;
@@ -220,13 +220,14 @@ impl<S: State> Engine<S> {
             FirstRound::Random => Duration::from_micros(rng.below(config.tuning.interval_us.as_micros())),
             FirstRound::After(span) => span,
         };
+        let has_data = state.version().writes > 0;
         let mut engine = Self {
             state,
             membership: Membership::new(own, members, now),
             links: Links::default(),
             outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
-            first_sync: FirstSync::new(now),
+            first_sync: FirstSync::new(has_data, now),
             caught_up_at: None,
             instance_lists: InstanceLists::default(),
             broadcast: Broadcast::new(now),

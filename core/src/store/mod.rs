@@ -81,6 +81,7 @@ pub(crate) use reserved_changes::ChangeCursor;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
+pub(crate) use save::SyncRecord;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use unconfirmed::DOUBTED_MAX;
 pub use value::{InvalidValue, VALUE_BYTES_MAX, VALUE_DEPTH_MAX, Value};
@@ -197,6 +198,7 @@ pub struct Store {
     removals: RemovalDependencies,
     unsaved: UnsavedChanges,
     annotation: Vec<u8>,
+    sync_record: Option<SyncRecord>,
     unconfirmed: UnconfirmedWrites,
     estimates: Estimates,
     expiry_queries: ExpiryQueries,
@@ -278,6 +280,7 @@ impl Store {
             removals: RemovalDependencies::default(),
             unsaved: UnsavedChanges::default(),
             annotation: Vec::new(),
+            sync_record: None,
             unconfirmed,
             estimates: Estimates::default(),
             expiry_queries: ExpiryQueries::default(),

@@ -29,6 +29,14 @@ pub struct Saved {
     pub value: Option<Vec<u8>>,
 }
 
+/// Whether a node has ever synchronised with its cluster. Without this record, it has if its store has data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum SyncRecord {
+    /// The node has seeds, and its data may consist only of the writes that were made while it waited for them.
+    Waiting,
+    Synchronised,
+}
+
 /// The changes since the last save.
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnsavedChanges {
@@ -40,7 +48,7 @@ pub(super) struct UnsavedChanges {
     /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
     /// saved yet.
     saved_writer_count: u32,
-    has_annotation_changed: bool,
+    has_clock_record_changed: bool,
 }
 
 impl UnsavedChanges {
@@ -63,7 +71,7 @@ impl UnsavedChanges {
     }
 }
 
-/// The storage key of the record that contains the hybrid logical clock and the annotation.
+/// The storage key of the record that contains the hybrid logical clock, the annotation and the [`SyncRecord`].
 const CLOCK: u8 = 0;
 /// The first byte of the storage key of a writer's causal context. The writer's local index follows.
 const WRITER: u8 = 1;
@@ -98,8 +106,8 @@ impl Store {
             writers.insert(id);
         }
         self.unsaved.saved_writer_count = self.context.writer_count();
-        let has_annotation_changed = core::mem::take(&mut self.unsaved.has_annotation_changed);
-        if writers.is_empty() && entry_keys.is_empty() && !has_annotation_changed {
+        let has_clock_record_changed = core::mem::take(&mut self.unsaved.has_clock_record_changed);
+        if writers.is_empty() && entry_keys.is_empty() && !has_clock_record_changed {
             return Vec::new();
         }
         let entry_keys =
@@ -132,7 +140,16 @@ impl Store {
 
     pub(crate) fn set_annotation(&mut self, annotation: Vec<u8>) {
         self.annotation = annotation;
-        self.unsaved.has_annotation_changed = true;
+        self.unsaved.has_clock_record_changed = true;
+    }
+
+    pub(crate) fn sync_record(&self) -> Option<SyncRecord> {
+        self.sync_record
+    }
+
+    pub(crate) fn set_sync_record(&mut self, record: Option<SyncRecord>) {
+        self.unsaved.has_clock_record_changed |= self.sync_record != record;
+        self.sync_record = record;
     }
 
     /// Makes the next save replace the saved records of `previous` with those of this store.
@@ -197,6 +214,10 @@ impl Store {
     }
 
     fn clock_record(&self) -> Saved {
+        if let Some(record) = self.sync_record {
+            // 0.7.0 ignores the last field.
+            return encode_record(CLOCK, &[], Some(&(self.clock, &self.annotation, record)));
+        }
         if self.annotation.is_empty() {
             return encode_record(CLOCK, &[], Some(&self.clock));
         }
@@ -248,7 +269,11 @@ impl Store {
                 let (clock, rest): (Hlc, _) = postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
                 self.clock = clock;
                 if !rest.is_empty() {
-                    self.annotation = decode(rest)?;
+                    let (annotation, rest) = postcard::take_from_bytes(rest).map_err(|_| DecodeError)?;
+                    self.annotation = annotation;
+                    if !rest.is_empty() {
+                        self.sync_record = Some(decode(rest)?);
+                    }
                 }
             }
             WRITER => {

@@ -11,8 +11,11 @@
 //!
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
-//! later, the node returns to syncing. Readiness is never withdrawn. A node that requires a seed makes no such
-//! assumption while it has no data. One that requires all seeds also does not accept another starting node as proof.
+//! later, the node returns to syncing. Readiness is never withdrawn.
+//!
+//! Under a [`SeedPolicy`], a node that has never synchronised makes no such assumption. It waits until it has found a synced peer,
+//! or until all its seeds have responded and one of them does not wait for a seed itself. Its data does not end that wait,
+//! because that may consist of its own writes and those of other waiting nodes.
 
 use crate::id::NodeId;
 use crate::state::{Batch, Progress};
@@ -31,6 +34,9 @@ const FIRST_CONTACT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// For this last part of that wait, the node dials its seeds in every round.
 const FINAL_DIALS_TIME: Duration = Duration::from_secs(2);
+
+/// Maximum delay between two dials of a seed for which the node waits.
+const AWAITED_SEED_PAUSE_MAX: Duration = Duration::from_secs(4);
 
 /// Default time without progress after which a syncing node becomes ready but incomplete.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -72,6 +78,19 @@ impl fmt::Display for SyncState {
     }
 }
 
+/// Whether a node that has never synchronised waits for its cluster, in the state [`SyncState::Starting`].
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum SeedPolicy {
+    /// A node that finds no peer assumes that it is the first of its cluster.
+    #[default]
+    Optional,
+    /// A node that has a seed besides itself waits until it has found a synced peer, or until all seeds have responded.
+    OtherSeeds,
+    /// Like `OtherSeeds`, but a node without such a seed waits for any peer.
+    Required,
+}
+
 /// The state and progress of a node's first sync.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,15 +121,20 @@ pub(crate) struct SyncPeer<'a> {
 pub(crate) struct SyncConditions {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
-    /// Whether a seed has responded, or the node needs no response from one.
-    pub(crate) has_reached_seed: bool,
-    /// Whether all seeds have responded, or the node does not need that.
-    pub(crate) has_reached_all_seeds: bool,
+    pub(crate) seeds: SeedResponses,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
     pub(crate) awaits_service_instances: bool,
     /// Number of writes that the store has seen.
     pub(crate) seen_write_count: u64,
+}
+
+/// The responses of the configured seeds, other than the node itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SeedResponses {
+    NoSeeds,
+    Pending,
+    Complete,
 }
 
 /// The most trustworthy kind of peer with which the node has compared its store.
@@ -127,10 +151,11 @@ pub(crate) struct FirstSync {
     started_at: Instant,
     deadline: Option<Instant>,
     pub(crate) timeout: Duration,
-    /// Whether a node without data waits for a seed without a time limit.
-    pub(crate) requires_seed: bool,
-    /// Whether that wait lasts until all seeds have responded, unless a synced peer exists.
-    pub(crate) requires_all_seeds: bool,
+    pub(crate) seed_policy: SeedPolicy,
+    /// Whether the node has been synced with a peer, in this generation or an earlier one, or has accepted a loss.
+    pub(crate) has_synchronised: bool,
+    /// Set once a seed has reported that it does not wait for a seed of its own.
+    pub(crate) has_unblocked_seed: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_write_count: u64,
     best_compared_peer: ComparedPeerKind,
@@ -146,7 +171,7 @@ pub(crate) struct FirstSync {
 }
 
 impl FirstSync {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub(crate) fn new(has_data: bool, now: Instant) -> Self {
         let status = SyncStatus {
             state: SyncState::Starting,
             is_ready: false,
@@ -159,8 +184,9 @@ impl FirstSync {
             started_at: now,
             deadline: Some(now + ALONE_MIN),
             timeout: STALL_TIMEOUT,
-            requires_seed: false,
-            requires_all_seeds: false,
+            seed_policy: SeedPolicy::Optional,
+            has_synchronised: has_data,
+            has_unblocked_seed: false,
             own_write_count: 0,
             best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
@@ -197,27 +223,45 @@ impl FirstSync {
     }
 
     /// Returns the time at which the backoff of a seed must end, or `None` unless the node waits for its first peer.
-    pub(crate) fn final_dials_at(&self) -> Option<Instant> {
-        let is_waiting = self.status.state == SyncState::Starting && self.deadline.is_some();
-        is_waiting.then(|| self.started_at + FIRST_CONTACT_TIMEOUT - FINAL_DIALS_TIME)
+    pub(crate) fn seed_backoff_limit(&self, now: Instant) -> Option<Instant> {
+        if self.status.state != SyncState::Starting {
+            None
+        } else if self.deadline.is_some() {
+            Some(self.started_at + FIRST_CONTACT_TIMEOUT - FINAL_DIALS_TIME)
+        } else {
+            Some(now + AWAITED_SEED_PAUSE_MAX)
+        }
     }
 
     fn awaits_synced_peer(&self) -> bool {
         self.knows_synced_peer && !self.has_synced_source
     }
 
-    fn awaits_seed(&self, facts: SyncConditions) -> bool {
-        let has_data = facts.seen_write_count > self.own_write_count;
-        // A seed that has not responded may be the only node that has the data.
-        let is_conclusive = facts.has_reached_all_seeds || self.knows_synced_peer;
-        let has_joined = facts.has_reached_seed && is_conclusive && self.status.progressed_at.is_some();
-        self.requires_seed && !self.status.is_ready && !has_data && !has_joined
+    /// Returns `true` if the seed policy can still keep the node waiting.
+    pub(crate) fn may_await_seed(&self) -> bool {
+        self.seed_policy != SeedPolicy::Optional && !self.has_synchronised && !self.status.is_ready
     }
 
-    /// Returns the flag that this node sends with its anti-entropy messages.
-    pub(crate) fn flag_to_send(&self, has_deficit: bool) -> SyncFlag {
+    pub(crate) fn awaits_seed(&self, seeds: SeedResponses) -> bool {
+        if !self.may_await_seed() || self.knows_synced_peer {
+            return false;
+        }
+        match seeds {
+            SeedResponses::NoSeeds => {
+                self.seed_policy == SeedPolicy::Required && self.status.progressed_at.is_none()
+            }
+            // A seed that has not responded may be the only node that has the data.
+            SeedResponses::Pending => true,
+            SeedResponses::Complete => !self.has_unblocked_seed || self.status.progressed_at.is_none(),
+        }
+    }
+
+    /// Returns the flag that this node sends with its anti-entropy messages. `awaits_response` is set while the node waits for
+    /// a seed that has not responded.
+    pub(crate) fn flag_to_send(&self, has_deficit: bool, awaits_response: bool) -> SyncFlag {
         match self.status.state {
             SyncState::Synced if !has_deficit => SyncFlag::SYNCED,
+            _ if awaits_response && !has_deficit => SyncFlag::AWAITING_SEED,
             _ if self.awaits_synced_peer() => SyncFlag::WAITING,
             _ if has_deficit => SyncFlag::PARTIAL,
             _ => SyncFlag::STARTING,
@@ -255,6 +299,7 @@ impl FirstSync {
             ComparedPeerKind::Staying
         });
         self.had_data_after_comparison |= writes > 0;
+        self.has_synchronised |= self.status.state == SyncState::Synced;
     }
 
     /// Returns `true` if the first sync must also obtain the writes that this peer has when its
@@ -292,24 +337,33 @@ impl FirstSync {
 
     /// Declares the store complete, although data is missing.
     pub(crate) fn accept_incomplete_store(&mut self) {
-        self.best_compared_peer = ComparedPeerKind::Staying;
-        self.has_synced_source = true;
-        self.had_data_after_comparison = true;
+        // A node that has only waited for its seeds still follows their first transfer to its end.
+        if self.status.state == SyncState::Incomplete {
+            self.best_compared_peer = ComparedPeerKind::Staying;
+            self.has_synced_source = true;
+            self.had_data_after_comparison = true;
+        }
+        self.has_synchronised = true;
+        self.status.state = SyncState::Synced;
+        self.status.is_ready = true;
+        self.status.progress = None;
+        self.deadline = None;
     }
 
     /// Updates the state, and returns it if it has changed.
     pub(crate) fn update(&mut self, facts: SyncConditions, now: Instant) -> Option<SyncState> {
-        if self.awaits_seed(facts) {
+        if self.awaits_seed(facts.seeds) {
             // A comparison with another empty node must not end the sync when the seed responds.
             self.status.progressed_at = None;
             self.best_compared_peer = ComparedPeerKind::None;
             self.has_synced_source = false;
-            self.knows_synced_peer = false;
             self.source_peers.clear();
         }
         let (state, deadline) = self.state_and_deadline(facts, now);
         self.deadline = deadline;
         self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
+        self.has_synchronised |=
+            state == SyncState::Synced && self.best_compared_peer != ComparedPeerKind::None;
         if !facts.has_deficit {
             self.status.progress = None;
         }
@@ -332,7 +386,7 @@ impl FirstSync {
         if self.status.state == Synced && !facts.has_deficit {
             return (Synced, None);
         }
-        if self.awaits_seed(facts) {
+        if self.awaits_seed(facts.seeds) {
             return (Starting, None);
         }
         let needed = if facts.is_alone { ComparedPeerKind::Leaving } else { ComparedPeerKind::Staying };
@@ -371,8 +425,7 @@ mod tests {
     const JOINED: SyncConditions = SyncConditions {
         is_joining: false,
         is_alone: false,
-        has_reached_seed: true,
-        has_reached_all_seeds: true,
+        seeds: SeedResponses::NoSeeds,
         has_deficit: false,
         awaits_service_instances: false,
         seen_write_count: 5,
@@ -400,7 +453,7 @@ mod tests {
 
     /// Returns a node that has found a peer and has the same store as that peer.
     fn matched(peer: SyncPeer<'_>, writes: u64) -> FirstSync {
-        let mut sync = FirstSync::new(Instant::ZERO);
+        let mut sync = FirstSync::new(false, Instant::ZERO);
         sync.on_contact(peer, Instant::ZERO);
         sync.on_caught_up_with_peer(peer, writes);
         sync
@@ -409,7 +462,7 @@ mod tests {
     #[test]
     fn node_is_ready_after_its_first_transfer_and_stays_ready() {
         let id = id();
-        let mut sync = FirstSync::new(Instant::ZERO);
+        let mut sync = FirstSync::new(false, Instant::ZERO);
         let source = peer(&id, SyncFlag::SYNCED);
         sync.on_contact(source, Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
@@ -433,7 +486,7 @@ mod tests {
             (JOINED, FIRST_CONTACT_TIMEOUT, SyncState::Synced),
             (damaged, ALONE_MIN, SyncState::Incomplete),
         ] {
-            let mut sync = FirstSync::new(Instant::ZERO);
+            let mut sync = FirstSync::new(false, Instant::ZERO);
             assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Starting);
             assert_eq!(sync.deadline(), Some(after(wait)));
             assert_eq!(state(&mut sync, facts, wait), expected);
@@ -480,13 +533,13 @@ mod tests {
         let mut sync = matched(peer(&id, SyncFlag::STARTING), 0);
         sync.on_contact(peer(&id, SyncFlag::SYNCED), Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
-        assert_eq!(sync.flag_to_send(false), SyncFlag::WAITING);
+        assert_eq!(sync.flag_to_send(false, false), SyncFlag::WAITING);
     }
 
     #[test]
     fn provisional_result_is_withdrawn_by_a_later_transfer_but_readiness_is_not() {
         let id = id();
-        let mut sync = FirstSync::new(Instant::ZERO);
+        let mut sync = FirstSync::new(false, Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         sync.on_batch(peer(&id, SyncFlag::SYNCED), FIRST, 5, after(STALL_TIMEOUT));
         assert_eq!(state(&mut sync, PARTIAL, STALL_TIMEOUT), SyncState::Syncing);

@@ -140,6 +140,11 @@ impl Seeds {
         self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact).map(|seed| &seed.address)
     }
 
+    /// Returns the seeds of the node's configuration, except those that lead to the node itself.
+    pub(crate) fn configured_at_startup(&self) -> impl Iterator<Item = &Seed> {
+        self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact && !seed.is_requested)
+    }
+
     pub(crate) fn mark_as_requested(&mut self, address: &Address) {
         if let Some(seed) = self.find_mut(address) {
             seed.is_requested = true;

@@ -296,6 +296,8 @@ impl SyncFlag {
     pub(crate) const WAITING: Self = Self(2);
     /// The sender knows of writes that it has not received yet.
     pub(crate) const PARTIAL: Self = Self(3);
+    /// The sender has never synchronised, and one of its seeds has not responded. In a [`Hello`], this becomes `STARTING`.
+    pub(crate) const AWAITING_SEED: Self = Self(5);
 
     /// Position of the flag in the features of a [`Hello`], where it takes bits 3 and 4.
     const SHIFT: u32 = 3;
@@ -305,7 +307,7 @@ impl SyncFlag {
     }
 
     pub(crate) fn to_features(self) -> u64 {
-        u64::from(self.0) << Self::SHIFT
+        u64::from(self.0 & 0b11) << Self::SHIFT
     }
 }
 

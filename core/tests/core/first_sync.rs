@@ -2,7 +2,7 @@
 
 use crate::net::{Net, config};
 use rumormill_core::config::LimiterConfig;
-use rumormill_core::engine::{Notice, Readiness, SyncState};
+use rumormill_core::engine::{Notice, Readiness, SeedPolicy, SyncState};
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::{Duration, Generation, Store, Strategy, Tuning, Writer};
 
@@ -235,7 +235,7 @@ fn node_behind_a_one_way_partition_is_ready_in_bounded_time() {
 
 fn start_requiring_seed(net: &mut Net, name: &str, seeds: &[&str]) {
     net.start(config(name, seeds, paced()), 1);
-    net.command(name, |engine, _| engine.set_require_seed(true));
+    net.command(name, |engine, _| engine.set_seed_policy(SeedPolicy::Required));
 }
 
 #[test]
@@ -245,16 +245,84 @@ fn node_that_requires_a_seed_is_ready_only_with_the_data_of_that_seed() {
     start_requiring_seed(&mut net, "b", &["a"]);
     write(&mut net, "b", "local");
     // This peer is not a seed, and has none of the cluster's data.
-    net.start(config("c", &["b"], paced()), 1);
+    start_with_other_seeds(&mut net, "c", &["b"]);
+    write(&mut net, "c", "local");
     net.run(STALL_TIMEOUT * 2);
-    assert_eq!(state(&net, "b"), SyncState::Starting);
-    assert!(!is_ready(&net, "b"));
+    for name in ["b", "c"] {
+        assert_eq!(state(&net, name), SyncState::Starting);
+        assert!(!is_ready(&net, name));
+    }
+    assert_eq!(net.engine("b").awaited_seeds(), [crate::net::address("a")]);
 
     net.cuts.clear();
     net.command("b", |engine, now| engine.join(crate::net::address("a"), now));
     net.run_until("b is ready", |net| is_ready(net, "b"));
     assert_eq!(state(&net, "b"), SyncState::Synced);
     assert_eq!(net.engine("b").state().len(), KEYS + 1);
+    net.run_until("c is ready", |net| is_ready(net, "c"));
+    assert_eq!(net.engine("c").state().len(), KEYS + 1);
+}
+
+#[test]
+fn new_cluster_forms_under_the_default_seed_policy() {
+    let clusters: [&[(&str, &[&str])]; 4] = [
+        &[("a", &[])],
+        &[("a", &["a"])],
+        &[("a", &["a", "b", "c"]), ("b", &["a", "b", "c"]), ("c", &["a", "b", "c"])],
+        &[("c", &["b"]), ("b", &["a", "retired"]), ("a", &[])],
+    ];
+    for cluster in clusters {
+        let mut net = Net::empty();
+        for (name, seeds) in cluster {
+            start_with_other_seeds(&mut net, name, seeds);
+        }
+        net.run(Duration::from_secs(11));
+        for (name, _) in cluster {
+            assert_eq!(state(&net, name), SyncState::Synced, "{name} of {cluster:?}");
+        }
+    }
+}
+
+/// Starts a node again from its saved records, as the only node of a network. Its seed is `a`.
+fn restart_alone(mut net: Net, name: &str) -> Net {
+    net.command(name, |engine, _| engine.update_sync_record());
+    let store = net.engine(name).state();
+    let store =
+        Store::decode(&store.encode(), store.writer().clone(), Default::default()).expect("the store loads");
+    let mut net = Net::empty();
+    net.add(config(name, &["a"], paced()), store);
+    net.command(name, |engine, _| {
+        engine.set_seed_policy(SeedPolicy::OtherSeeds);
+        engine.resume_from_sync_record();
+    });
+    net.run(Duration::from_secs(11));
+    net
+}
+
+#[test]
+fn wait_for_a_seed_survives_own_writes_and_restarts_until_the_loss_is_accepted() {
+    let mut net = Net::empty();
+    start_with_other_seeds(&mut net, "b", &["a"]);
+    write(&mut net, "b", "local");
+    let mut net = restart_alone(net, "b");
+    assert!(net.engine("b").awaits_seed());
+
+    assert!(net.command("b", |engine, now| engine.accept_data_loss(now)));
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+    assert_eq!(state(&restart_alone(net, "b"), "b"), SyncState::Synced);
+}
+
+#[test]
+fn empty_node_starts_without_its_seed_only_if_it_has_synchronised() {
+    let mut joined = Net::joined(&["a"], paced());
+    start_with_other_seeds(&mut joined, "b", &["a"]);
+    run_until_synced(&mut joined, "b");
+    assert_eq!(state(&restart_alone(joined, "b"), "b"), SyncState::Synced);
+
+    let mut alone = Net::empty();
+    start_with_other_seeds(&mut alone, "b", &[]);
+    run_until_synced(&mut alone, "b");
+    assert_eq!(state(&restart_alone(alone, "b"), "b"), SyncState::Starting);
 }
 
 #[test]
@@ -276,16 +344,13 @@ fn node_with_data_does_not_wait_for_a_required_seed() {
     let store = filled(&["b"], paced(), 1).engine("b").state().clone();
     let mut net = Net::joined(&[], paced());
     net.add(config("b", &["a"], paced()), store);
-    net.command("b", |engine, _| engine.set_require_seed(true));
+    net.command("b", |engine, _| engine.set_seed_policy(SeedPolicy::Required));
     run_until_synced(&mut net, "b");
 }
 
-fn start_requiring_all_seeds(net: &mut Net, name: &str, seeds: &[&str]) {
+fn start_with_other_seeds(net: &mut Net, name: &str, seeds: &[&str]) {
     net.start(config(name, seeds, paced()), 1);
-    net.command(name, |engine, _| {
-        engine.set_require_seed(true);
-        engine.set_require_all_seeds(true);
-    });
+    net.command(name, |engine, _| engine.set_seed_policy(SeedPolicy::OtherSeeds));
 }
 
 #[test]
@@ -293,7 +358,7 @@ fn empty_nodes_that_require_all_seeds_do_not_confirm_each_other() {
     let mut net = filled(&["a"], paced(), KEYS);
     net.cut(&["a"], &["b", "c"]);
     for name in ["b", "c"] {
-        start_requiring_all_seeds(&mut net, name, &["a", "b", "c", "retired"]);
+        start_with_other_seeds(&mut net, name, &["a", "b", "c", "retired"]);
     }
     net.run(STALL_TIMEOUT * 2);
     assert!(!is_ready(&net, "b"));
@@ -311,11 +376,11 @@ fn new_cluster_that_requires_all_seeds_is_ready_with_the_last_of_them() {
     let mut net = Net::joined(&[], paced());
     for name in ["c", "a", "b"] {
         assert!(net.engines.keys().all(|node| !is_ready(&net, node.as_str())));
-        start_requiring_all_seeds(&mut net, name, &["a", "b", "c"]);
+        start_with_other_seeds(&mut net, name, &["a", "b", "c"]);
         net.run(Duration::from_secs(40));
     }
     // A synced peer shows that the cluster is empty, even if a seed is gone.
-    start_requiring_all_seeds(&mut net, "d", &["a", "retired"]);
+    start_with_other_seeds(&mut net, "d", &["a", "retired"]);
     net.run(Duration::from_secs(5));
     for name in ["a", "b", "c", "d"] {
         assert_eq!(state(&net, name), SyncState::Synced, "{name}");
@@ -328,7 +393,7 @@ fn new_cluster_that_requires_all_seeds_is_ready_although_the_nodes_first_failed_
     let names = ["a", "b", "c"];
     for name in names {
         net.cut(&[name], &[name]);
-        start_requiring_all_seeds(&mut net, name, &names);
+        start_with_other_seeds(&mut net, name, &names);
     }
     net.run(Duration::from_secs(5));
     net.cuts.clear();

@@ -46,12 +46,12 @@ impl CommitProgress {
     }
 
     /// Returns the result for a client that waits for `batch`, or `None` if it must keep waiting. No client waits for a
-    /// disk that is failing.
+    /// disk that is failing or stalled.
     pub fn flush_result(&self, batch: u64) -> Option<Result<(), FlushError>> {
         if self.last_committed_batch >= batch {
             return Some(Ok(()));
         }
-        self.write_error.clone().map(|error| Err(FlushError::Refused(error)))
+        self.fault().map(|fault| Err(FlushError::Refused(fault)))
     }
 
     /// Returns the reason for [`Agent::set_disk_fault`].

@@ -8,10 +8,13 @@ use rumormill_core::ForgetError;
 #[error("the node has stopped")]
 pub struct Stopped;
 
-/// An operation needs a complete store, and the node's first sync did not end within a few seconds.
+/// An operation needs a complete store, and the node has not received its missing data within a few seconds.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-#[error("this operation needs a complete store, but the node is {sync}; retry later or use another node")]
+#[error(
+    "this operation needs a complete store, but the node is {sync}; {}",
+    sync.remedy().unwrap_or("retry later or use another node")
+)]
 pub struct NotReady {
     /// The state and progress of the sync.
     pub sync: Box<SyncView>,

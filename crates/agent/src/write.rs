@@ -2,7 +2,7 @@
 
 use crate::capacity::{ExceededLimit, Growth};
 use crate::convert::Entry;
-use crate::error::{NotReady, Stopped};
+use crate::error::{FlushError, NotReady, Stopped};
 use crate::reserved::is_reserved;
 use rumormill_api::{EntryView, exact};
 use rumormill_core::store::{
@@ -75,7 +75,7 @@ pub struct Written {
     pub entry: Option<EntryView>,
 }
 
-/// The reason that a write was rejected. The store is unchanged.
+/// The reason that a write failed. The store is unchanged, except after [`NotSaved`](Self::NotSaved).
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ChangeError {
@@ -144,9 +144,25 @@ pub enum ChangeError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
-    /// The change is conditional or removes data, and the node's first sync has not ended.
+    /// The change is conditional or removes data, and the node lacks data.
     #[error(transparent)]
     NotReady(#[from] NotReady),
+    /// The node cannot write to its data directory.
+    #[error(
+        "nothing was written, because the node cannot save it ({reason}); use another node, or repair the disk"
+    )]
+    #[non_exhaustive]
+    DiskFailing {
+        /// The error of the disk.
+        reason: String,
+    },
+    /// The change has taken effect and is being replicated, but it is not on this node's disk. Do not repeat an increment.
+    #[error("{}", FlushError::Refused(reason.clone()))]
+    #[non_exhaustive]
+    NotSaved {
+        /// The error of the disk.
+        reason: String,
+    },
 }
 
 impl ExceededLimit {
@@ -246,6 +262,11 @@ impl ValidatedChange {
         Ok(Self::Append(addition))
     }
 
+    /// Returns `true` if the change only removes data.
+    pub(crate) fn is_removal(&self) -> bool {
+        matches!(self, Self::Delete | Self::Remove(_))
+    }
+
     /// Returns how this change to `key` would affect the size of the store.
     pub(crate) fn growth(&self, store: &Store, key: &Key) -> Growth {
         let fits_multi_value = |new: &[Value]| {
@@ -312,8 +333,7 @@ impl ValidatedChange {
 /// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
 /// missing value, and a removal affects only the writes that the node has already received.
 pub fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
-    *condition != Condition::Always
-        || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_) | ValidatedChange::Append(_))
+    *condition != Condition::Always || change.is_removal() || matches!(change, ValidatedChange::Append(_))
 }
 
 /// Parses a key that a client may write.

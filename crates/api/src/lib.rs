@@ -73,7 +73,7 @@ pub use observe::{
     ServerMessage, TimedRequest,
 };
 pub use role::{Role, UnknownRole};
-pub use sync::SyncView;
+pub use sync::{PARTIAL_DATA_HEADER, SyncView};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use text::{NoText, decode_text, read_text};
 pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};

@@ -1,9 +1,12 @@
 //! The state of a node's first sync, as reported by `GET status` and by a 503 response.
 
 use rumormill_core::engine::{SyncState, SyncStatus};
-use rumormill_core::{Instant, NodeId};
+use rumormill_core::{Address, Instant, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+
+/// The request header with which a client accepts the data of a node that has not received everything. Its value is `true`.
+pub const PARTIAL_DATA_HEADER: &str = "rumormill-partial-data";
 
 /// Whether a node has received the data that its cluster had when the node started.
 #[non_exhaustive]
@@ -37,9 +40,16 @@ pub struct SyncView {
     /// Whether the node has a seed other than itself. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_other_seed: bool,
-    /// Whether the node started empty, has such a seed, and has not synchronised with any peer since, also across restarts. Absent if false.
+    /// Whether the node has such a seed and has never synchronised with a peer, also before a restart. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_cluster: bool,
+    /// Whether the node stays `starting` until it has found its cluster. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_seed: bool,
+    /// The seeds that such a node has not reached. Absent if there are none, or if the client's token has a scope.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub awaited_seeds: Vec<Address>,
     /// The node whose cluster holds this one back, because its data is older than a restore. Absent if there is none.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,8 +74,36 @@ impl SyncView {
             may_lack_data: false,
             has_other_seed: false,
             awaits_cluster: false,
+            awaits_seed: false,
+            awaited_seeds: Vec::new(),
             held_by: None,
             awaits_hub: false,
+        }
+    }
+
+    /// Returns what an operator can do about missing data that does not arrive by waiting a moment.
+    pub fn remedy(&self) -> Option<&'static str> {
+        if self.held_by.is_some() || self.awaits_hub {
+            None
+        } else if self.awaits_seed {
+            Some(
+                "start the seeds or correct `join`; if the cluster is new or its data is lost, run `rumormill accept-loss`",
+            )
+        } else if self.state == SyncState::Incomplete {
+            Some("reconnect a node that has the data; if the data is lost, run `rumormill accept-loss`")
+        } else {
+            None
+        }
+    }
+
+    fn describe_wait(&self) -> String {
+        let seeds: Vec<&str> = self.awaited_seeds.iter().map(Address::as_str).collect();
+        if !self.awaits_seed || !self.has_other_seed {
+            "waiting for its seeds or a peer".to_owned()
+        } else if seeds.is_empty() {
+            "it has never synchronised, and is waiting for a synced peer".to_owned()
+        } else {
+            format!("it has never synchronised, and is waiting for {} or a synced peer", seeds.join(", "))
         }
     }
 }
@@ -82,7 +120,7 @@ impl fmt::Display for SyncView {
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
-        let alone = (self.state == SyncState::Starting).then(|| "waiting for its seeds or a peer".to_owned());
+        let alone = (self.state == SyncState::Starting).then(|| self.describe_wait());
         let empty = self
             .may_lack_data
             .then(|| "but it has received no data and has reached none of its seeds".to_owned());

@@ -106,7 +106,7 @@ impl Session for NodeHandle {
         None
     }
 
-    fn requires_seed(&self) -> bool {
+    fn is_durable(&self) -> bool {
         false
     }
 
@@ -136,8 +136,8 @@ impl Session for NodeHandle {
         until(|| (self.cluster.lock().now >= deadline).then_some(())).await;
     }
 
-    async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
-        self.wait_for(|node| node.has_been_ready, limit).await
+    async fn wait_for_data(&self, limit: Duration) -> Result<bool, Stopped> {
+        self.wait_for(|node| node.agent.has_data(), limit).await
     }
 
     async fn wait_for_acks(

@@ -25,7 +25,6 @@ const HISTORY_RETENTION: Duration = Duration::from_secs(24 * 3_600);
 pub(crate) struct Node {
     pub(crate) agent: Agent,
     pub(crate) started_at: Instant,
-    pub(crate) has_been_ready: bool,
     /// The number of acknowledgements of each wait that has ended.
     pub(crate) finished_acks: Map<AckId, u32>,
     pub(crate) trace: TraceBuffer,
@@ -71,7 +70,6 @@ impl Node {
             minutes: MinuteStats::new(agent.engine(), now),
             agent,
             started_at: now,
-            has_been_ready: false,
             finished_acks: Map::new(),
             trace: TraceBuffer::default(),
             observers: Map::new(),
@@ -105,7 +103,6 @@ impl Node {
                 | Output::StagedChanged(_) => {}
             }
         }
-        self.has_been_ready |= self.agent.engine().sync_status().is_ready;
         self.minutes.tick(self.agent.engine(), now);
         None
     }

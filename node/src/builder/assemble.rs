@@ -124,8 +124,7 @@ impl NodeBuilder {
         engine.set_zone_tag(self.zone_tag_name());
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
-        engine.set_require_seed(self.is_seed_required());
-        engine.set_require_all_seeds(self.require_all_seeds);
+        engine.set_seed_policy(self.seed_policy());
         engine.set_heartbeat(to_engine_duration(self.heartbeat));
         engine.set_dials_only_seeds(dials_only_seeds);
         if !dials_only_seeds {
@@ -190,7 +189,7 @@ impl NodeBuilder {
                 .demo_controls
                 .as_ref()
                 .map(|demo| DemoKnowledge { urls: demo.urls.clone(), status: demo.status.subscribe() }),
-            requires_seed: self.is_seed_required() || self.leaf.is_some(),
+            is_durable: disk.is_some() && self.is_durable.unwrap_or(true),
             started_at: tokio::time::Instant::now(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),
             mirrored_scope: self.leaf.is_some().then(|| driver.logic.mirrored_scope.subscribe()),
@@ -200,7 +199,7 @@ impl NodeBuilder {
             acceptor,
             dashboard_dir: self.dashboard_dir.clone(),
             exit_reason: driver.exit_reason.subscribe(),
-            has_been_ready: driver.logic.gate.subscribe(),
+            has_data: driver.logic.gate.subscribe(),
             shutdown_guards: Default::default(),
             disk,
             log: self.log.clone(),

@@ -85,7 +85,7 @@ impl NodeBuilder {
             let has_other_name = self.name.as_ref().is_some_and(|name| name != leaf.name().as_str());
             let settings = [
                 (has_other_name, "another name than its file"),
-                (!self.join.is_empty() || self.is_seed_required() && !self.outbound_only, "seeds"),
+                (!self.join.is_empty() || self.require_all_seeds || self.require_seed == Some(true), "seeds"),
                 (self.outbound_only, "the setting outbound_only"),
                 (to_engine_duration(self.heartbeat) > HEARTBEAT_INTERVAL_MAX, "a heartbeat above 60 s"),
                 (self.has_tunnel, "a tunnel"),

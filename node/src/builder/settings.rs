@@ -10,6 +10,7 @@ use crate::runtime::commit_task::CommitSchedule;
 use crate::runtime::discovery::Lookup;
 use crate::trust::{CertificateFiles, Keys};
 use rumormill_core::config::{AckLimit, CrashDetection};
+use rumormill_core::engine::SeedPolicy;
 use rumormill_core::{Tags, Tuning};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -75,6 +76,7 @@ pub struct NodeBuilder {
     pub(super) join: Vec<String>,
     pub(super) require_seed: Option<bool>,
     pub(super) require_all_seeds: bool,
+    pub(super) is_durable: Option<bool>,
     pub(super) outbound_only: bool,
     pub(super) outbound_peers_max: Option<u32>,
     pub(super) heartbeat: std::time::Duration,
@@ -200,30 +202,43 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets whether a node without data stays unready until it has reached a [seed](Self::join). A node that has no seed
-    /// other than itself waits for any peer. Writes fail until the node is ready.
+    /// Sets whether a node that has never synchronised waits for its cluster before it reports a key as absent.
     ///
-    /// By default, only an [outbound-only](Self::outbound_only) node waits. Any other node that finds no peer within 10 s
-    /// assumes that it is the first of its cluster.
+    /// By default, a node that has a [seed](Self::join) besides itself stays unready until it has found a synced peer, or until
+    /// every address of every seed has responded. With `true`, which is the default of an [outbound-only](Self::outbound_only) node, a
+    /// node without such a seed also waits for a peer. With `false`, a node that finds no peer within 10 s assumes that it is the first
+    /// of its cluster. [`accept_data_loss`](crate::NodeHandle::accept_data_loss) ends the wait of a running node.
     #[must_use]
     pub fn require_seed(mut self, is_required: bool) -> Self {
         self.require_seed = Some(is_required);
         self
     }
 
-    /// Sets whether a node without data stays unready until it has found a synced peer, or until every address of every seed
-    /// has responded. This implies [`require_seed`](Self::require_seed).
-    ///
-    /// Use it if the seeds include new nodes, as the name of a Kubernetes service does. Two of them could otherwise reach only each
-    /// other, and become ready without data.
+    /// With `true`, has the effect of [`require_seed(true)`](Self::require_seed).
     #[must_use]
     pub fn require_all_seeds(mut self, is_required: bool) -> Self {
         self.require_all_seeds = is_required;
         self
     }
 
-    pub(super) fn is_seed_required(&self) -> bool {
-        self.require_all_seeds || self.require_seed.unwrap_or(self.outbound_only)
+    pub(super) fn seed_policy(&self) -> SeedPolicy {
+        match self.require_seed {
+            // A leaf's engine has no peers.
+            _ if self.leaf.is_some() => SeedPolicy::Optional,
+            _ if self.require_all_seeds => SeedPolicy::Required,
+            Some(true) => SeedPolicy::Required,
+            Some(false) => SeedPolicy::Optional,
+            None if self.outbound_only => SeedPolicy::Required,
+            None => SeedPolicy::OtherSeeds,
+        }
+    }
+
+    /// Sets whether a write waits until it is in the [data directory](Self::data_dir). The default is `true`. With `false`, it reaches
+    /// a healthy disk within about 100 ms, and a failing disk rejects nothing.
+    #[must_use]
+    pub fn durable(mut self, is_durable: bool) -> Self {
+        self.is_durable = Some(is_durable);
+        self
     }
 
     /// Sets whether the node is outbound-only, so that it needs no open port and can run behind NAT.

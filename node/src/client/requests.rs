@@ -70,6 +70,7 @@ pub struct Client {
     requested_role: Role,
     /// The connections that are available for reuse. `None` if each request uses its own connection.
     idle_connections: Option<ConnectionPool>,
+    accepts_partial_data: bool,
 }
 
 /// The header that names the node that a request is intended for. Any other node at that address rejects the
@@ -104,6 +105,7 @@ impl Client {
             key_file: None,
             requested_role: Role::Admin,
             idle_connections: None,
+            accepts_partial_data: false,
         })
     }
 
@@ -185,6 +187,13 @@ impl Client {
     #[must_use]
     pub fn reusing_connections(self) -> Self {
         Self { idle_connections: Some(ConnectionPool::default()), ..self }
+    }
+
+    /// Sets whether a node that lacks data responds from the data that it has. This method is internal, and can change in any version.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepting_partial_data(self, accepts_partial_data: bool) -> Self {
+        Self { accepts_partial_data, ..self }
     }
 
     /// Returns a client that presents neither a key nor a token. This method is internal, and can change in any version.
@@ -337,6 +346,9 @@ impl Client {
         }
         if let Some(node) = &self.expected_node {
             request = request.header(NODE, node);
+        }
+        if self.accepts_partial_data {
+            request = request.header(rumormill_api::PARTIAL_DATA_HEADER, "true");
         }
         for (name, value) in headers {
             request = request.header(name, *value);

@@ -81,7 +81,7 @@ impl NodeHandle {
         &self,
         read: impl Fn(&mut StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
-        self.wait_until_ready().await?;
+        self.wait_for_data().await?;
         let mut changes = self.call_driver(|driver| driver.logic.events.watch_cluster()).await?;
         changes.mark_changed();
         let node = self.clone();

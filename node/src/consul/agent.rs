@@ -164,7 +164,7 @@ pub(super) fn leader_address(node: &NodeHandle) -> Option<String> {
     let host = node.address().host();
     let port = port(node.address());
     let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    node.has_been_ready().then_some(address)
+    node.has_data().then_some(address)
 }
 
 /// Returns the body of `/v1/agent/self`. Go clients require every top-level value to be an object.

@@ -82,7 +82,8 @@ impl Handler {
         let params = Params::parse(&head.uri)?;
         copy_token_to_authorization(head, &params)?;
         let role = if head.method.is_safe() { Role::Read } else { Role::Write };
-        let need = route.as_ref().map_or(SyncRequirement::Nothing, Route::sync_requirement);
+        let need =
+            route.as_ref().map_or(SyncRequirement::Nothing, |route| route.sync_requirement(&head.method));
         // A request without an endpoint only receives the explanation.
         let reach =
             route.as_ref().map_or(AffectedKeys::Filtered, |route| route.affected_keys(&head.method, &params));

@@ -13,7 +13,9 @@ use crate::observability::subscription::Subscription;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::runtime::events::WatchFrom;
 use crate::write::{ChangeError, Condition};
+use axum::http::StatusCode;
 use futures_util::{Stream, stream};
+use rumormill_agent::request::{ConfirmError, ConfirmedWrite, WriteKey};
 use rumormill_agent::write::ValidatedChange;
 use rumormill_core::store::{Key, Value};
 use serde_json::json;
@@ -114,6 +116,7 @@ pub(super) async fn put_key(
     body: &[u8],
 ) -> Result<bool, Error> {
     unsupported::check_write_params(params, context.allows_cas)?;
+    let is_durable = params.boolean("durable")?;
     let key = parse_key(name)?;
     // Store text as a JSON string, so that the dashboard and templates can use it. Escapes may make it too long.
     let text = str::from_utf8(body).ok().and_then(|text| Value::text(text).ok());
@@ -121,7 +124,7 @@ pub(super) async fn put_key(
     let Some(condition) = condition_for_cas(node, &key, parse_cas_index(params)?).await? else {
         return Ok(false);
     };
-    write(node, &key, ValidatedChange::Set(value, None), condition).await
+    write(node, &key, ValidatedChange::Set(value, None), condition, is_durable).await
 }
 
 /// Deletes a key or a prefix through `node`. Returns `false` if the key exists and the `cas` condition is not met.
@@ -132,6 +135,7 @@ pub(super) async fn delete(
     params: &Params,
 ) -> Result<bool, Error> {
     unsupported::check_write_params(params, context.allows_cas)?;
+    let is_durable = params.boolean("durable")?;
     let cas = parse_cas_index(params)?;
     // The whole prefix has been authorised, and a delete that has started is completed.
     let reader = ScopedReader::unrestricted(node);
@@ -142,14 +146,18 @@ pub(super) async fn delete(
         let mut items = KeyListing::new(&reader, name.to_owned(), ListingFormat::Entries).start_pass(&reader);
         while !items.is_done() {
             for item in items.next_page().await? {
-                write(node, &item.key, ValidatedChange::Delete, Condition::Always).await?;
+                write(node, &item.key, ValidatedChange::Delete, Condition::Always, Some(false)).await?;
             }
+        }
+        // All deletes share one wait, which a failing disk therefore cannot interrupt.
+        if is_durable.unwrap_or(node.0.is_durable) {
+            node.flush().await.map_err(|error| Error::new(StatusCode::INSUFFICIENT_STORAGE, error))?;
         }
         return Ok(true);
     }
     let key = parse_key(name)?;
     match condition_for_cas(node, &key, cas).await? {
-        Some(condition) => write(node, &key, ValidatedChange::Delete, condition).await,
+        Some(condition) => write(node, &key, ValidatedChange::Delete, condition, is_durable).await,
         None => Ok(reader.entry::<KvItem>(&key).await?.is_none()),
     }
 }
@@ -159,11 +167,14 @@ async fn write(
     key: &Key,
     change: ValidatedChange,
     condition: Condition,
+    is_durable: Option<bool>,
 ) -> Result<bool, Error> {
-    match node.change_client_key(key.as_str(), change, condition).await {
+    let write = WriteKey { key: key.to_string(), change, condition };
+    match node.request(ConfirmedWrite { write, is_durable, acks: None }).await {
         Ok(_) => Ok(true),
-        Err(ChangeError::PreconditionFailed { .. }) => Ok(false),
-        Err(error) => Err(error.into()),
+        Err(ConfirmError::Change(ChangeError::PreconditionFailed { .. })) => Ok(false),
+        Err(ConfirmError::Change(error)) => Err(error.into()),
+        Err(error) => Err(Error::invalid(error)),
     }
 }
 

@@ -137,8 +137,9 @@ impl Route {
     }
 
     /// Returns what the endpoint requires of the first sync.
-    pub(super) fn sync_requirement(&self) -> SyncRequirement {
+    pub(super) fn sync_requirement(&self, method: &Method) -> SyncRequirement {
         match self {
+            Self::Key(_) if method == Method::GET => SyncRequirement::Key,
             // An incomplete list would make a proxy drop its routes.
             Self::Key(_) | Self::Cluster(_) => SyncRequirement::Ready,
             Self::Leader | Self::Peers => SyncRequirement::Nothing,

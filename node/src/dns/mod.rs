@@ -159,7 +159,7 @@ struct ZoneCache {
 
 impl DnsResponder {
     async fn respond(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let is_ready = timeout_at(self.readiness_deadline, self.node.wait_until_ready()).await == Ok(Ok(()));
+        let is_ready = timeout_at(self.readiness_deadline, self.node.wait_for_data()).await == Ok(Ok(()));
         let ZoneCache { membership_changes, zones } = &mut *self.cache.lock().await;
         if membership_changes.borrow_and_update().has_changed() {
             *zones = None;

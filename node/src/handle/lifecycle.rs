@@ -9,14 +9,17 @@ use rumormill_agent::Stopped;
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
 use rumormill_agent::write::to_engine_duration;
 use rumormill_api::ExtendedStatus;
-use rumormill_core::engine::SyncState;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// Default time limit for a graceful leave. It is half of the 10 s that service managers commonly allow for
 /// shutdown.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
+
+/// Interval at which a caller checks whether a node has become ready without its data. Faster polling would let a thousand waiting
+/// nodes starve the seed that they are waiting for.
+const INCOMPLETE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Makes [`NodeHandle::shutdown`] wait until it is dropped. A server drops its guard after it has closed its sockets.
 #[derive(Debug)]
@@ -31,10 +34,12 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn ready(&self) -> Result<(), Stopped> {
-        // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
-        self.wait_until_ready().await?;
         while self.call_agent(|agent, _| agent.check_ready()).await?.is_err() {
-            sleep(POLL_INTERVAL).await;
+            if self.has_data() {
+                sleep(POLL_INTERVAL).await;
+            } else if let Ok(opened) = timeout(INCOMPLETE_POLL_INTERVAL, self.wait_for_data()).await {
+                opened?;
+            }
         }
         Ok(())
     }
@@ -64,27 +69,31 @@ impl NodeHandle {
         }
     }
 
-    /// Waits until the node is [synced](SyncState::Synced). Unlike [`NodeHandle::ready`], this does not return
+    /// Waits until the node is [synced](crate::SyncState::Synced). Unlike [`NodeHandle::ready`], this does not return
     /// while data is missing, so use it between the steps of a rolling update.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn synced(&self) -> Result<(), Stopped> {
-        self.wait_until_ready().await?;
-        while self.call_driver(|driver| driver.engine().sync_status().state).await? != SyncState::Synced {
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        self.wait_for_data().await
     }
 
-    /// Waits until the node is ready, and marks it as synced if it is [incomplete](SyncState::Incomplete).
-    /// Returns `true` if it was. Use this only if every node that had the missing data is permanently lost.
+    /// Marks the node as synced if it is [incomplete](crate::SyncState::Incomplete) or waits for a [seed](crate::NodeBuilder::require_seed),
+    /// also across restarts. Returns `true` if it did. A node that is still receiving data first finishes that.
+    ///
+    /// Use this only for the first node of a new cluster, or if every node that had the missing data is permanently lost.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
-        self.wait_until_ready().await?;
-        self.request(AcceptDataLoss).await
+        loop {
+            if self.request(AcceptDataLoss).await? {
+                return Ok(true);
+            }
+            if let Ok(opened) = timeout(INCOMPLETE_POLL_INTERVAL, self.wait_for_data()).await {
+                return opened.map(|()| false);
+            }
+        }
     }
 
     /// Makes `/readyz` fail from now on, so that load balancers stop sending requests before the node leaves.
@@ -168,8 +177,8 @@ impl NodeHandle {
         self.0.disk.as_ref().map_or(Ok(()), CommitHandle::final_commit_result)
     }
 
-    /// Waits until all of this node's writes so far are on disk. Without this call, a healthy disk receives
-    /// them within 100 ms.
+    /// Waits until all writes that this node has made or received so far are on disk. Its own writes do that themselves, unless
+    /// [`durable`](crate::NodeBuilder::durable) is `false`.
     ///
     /// # Errors
     /// Fails if the node has no data directory, or if the disk write fails or has not finished after 8 s. The writes
@@ -201,13 +210,14 @@ impl NodeHandle {
         ShutdownGuard { _receiver: self.0.shutdown_guards.subscribe() }
     }
 
-    pub(crate) fn has_been_ready(&self) -> bool {
-        *self.0.has_been_ready.borrow()
+    /// Returns `true` if the gate is open.
+    pub(crate) fn has_data(&self) -> bool {
+        *self.0.has_data.borrow()
     }
 
-    /// Waits for the gate without a time limit, for calls whose released signature has no error for it.
-    pub(crate) async fn wait_until_ready(&self) -> Result<(), Stopped> {
-        let mut gate = self.0.has_been_ready.clone();
+    /// Waits for the gate without a time limit.
+    pub(crate) async fn wait_for_data(&self) -> Result<(), Stopped> {
+        let mut gate = self.0.has_data.clone();
         tokio::select! {
             biased;
             opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),

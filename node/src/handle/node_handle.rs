@@ -44,12 +44,26 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// # A starting node
 ///
-/// A node does not report a key as absent while its first sync can still deliver that key. It returns a key that it has
-/// immediately. A read of a missing key, and a listing, wait until the node is [ready](Self::ready), for at most 15 s after its start,
-/// and then respond from the data that has arrived. Conditional writes and deletes wait for as long, but at least 5 s, and then fail.
-/// If a first sync can take longer, call [`ready`](Self::ready) first.
+/// A node that lacks data does not report a key as absent. It returns a key that it has immediately. A read of a missing key, and a
+/// listing, wait without a time limit until the node is [synced](Self::synced), which can need its [seeds](crate::NodeBuilder::require_seed).
+/// Conditional writes and deletes wait until 15 s after the start, but at least 5 s, and then fail.
+///
+/// # Durability
+///
+/// On a node with a [data directory](crate::NodeBuilder::data_dir), a write returns once it is on disk. While the disk is failing,
+/// writes fail with [`DiskFailing`](crate::ChangeError::DiskFailing). Deletes, revocations, aborts and rollbacks still take effect, and
+/// return [`NotSaved`](crate::ChangeError::NotSaved).
 #[derive(Debug, Clone)]
-pub struct NodeHandle(pub(crate) Arc<NodeShared>, Option<Arc<str>>);
+pub struct NodeHandle(pub(crate) Arc<NodeShared>, pub(super) ClientContext);
+
+/// The properties of the client for which a handle makes requests.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ClientContext {
+    /// The name of the access token to which writes are attributed.
+    pub(super) token_name: Option<Arc<str>>,
+    /// Whether requests skip the gate.
+    pub(super) accepts_partial_data: bool,
+}
 
 /// The information that the program of a demo passes to its nodes.
 #[derive(Debug)]
@@ -67,7 +81,8 @@ pub(crate) struct NodeShared {
     pub(crate) zone_tag: String,
     /// `None` unless the node belongs to a demo that runs in one process.
     pub(crate) demo: Option<DemoKnowledge>,
-    pub(crate) requires_seed: bool,
+    /// Whether the node has a data directory, and its writes wait for it by default.
+    pub(crate) is_durable: bool,
     pub(crate) started_at: tokio::time::Instant,
     /// `None` unless the node is a hub.
     pub(crate) fleet_keys: Option<FleetKeys>,
@@ -81,8 +96,8 @@ pub(crate) struct NodeShared {
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
     pub(crate) dashboard_dir: Option<std::path::PathBuf>,
     pub(crate) exit_reason: watch::Receiver<Option<ExitReason>>,
-    /// `true` once the node has been ready.
-    pub(crate) has_been_ready: watch::Receiver<bool>,
+    /// The state of the gate.
+    pub(crate) has_data: watch::Receiver<bool>,
     /// Each [`ShutdownGuard`](super::ShutdownGuard) contains a receiver.
     pub(crate) shutdown_guards: watch::Sender<()>,
     pub(crate) disk: Option<CommitHandle>,
@@ -101,17 +116,17 @@ pub(crate) struct NodeShared {
 
 impl NodeHandle {
     pub(crate) fn new(inner: NodeShared) -> Self {
-        Self(Arc::new(inner), None)
+        Self(Arc::new(inner), ClientContext::default())
     }
 
     /// Returns a handle whose writes the history attributes to the access token called `name`.
     pub(crate) fn with_author(&self, name: Option<&str>) -> Self {
-        Self(self.0.clone(), name.map(Arc::from))
+        Self(self.0.clone(), ClientContext { token_name: name.map(Arc::from), ..self.1 })
     }
 
-    /// Returns the name of the access token to which this handle's writes are attributed.
-    pub(crate) fn author_token_name(&self) -> Option<Arc<str>> {
-        self.1.clone()
+    pub(crate) fn accepting_partial_data(mut self, is_accepted: bool) -> Self {
+        self.1.accepts_partial_data = is_accepted;
+        self
     }
 
     pub(crate) fn zone_tag(&self) -> &str {

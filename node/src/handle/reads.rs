@@ -79,12 +79,12 @@ impl NodeHandle {
     /// Returns the entry for a key. If the first sync may still deliver a missing one, waits for that.
     async fn entry_after_first_sync(&self, key: &str) -> Result<Option<Entry>, Stopped> {
         // The sync can end between the read and its response.
-        let was_ready = self.has_been_ready();
+        let had_data = self.has_data();
         let entry = self.entry_view(key).await?;
-        if entry.is_some() || was_ready || Key::new(key).is_err() {
+        if entry.is_some() || had_data || Key::new(key).is_err() {
             return Ok(entry);
         }
-        self.wait_before_read().await;
+        self.wait_for_data().await?;
         self.entry_view(key).await
     }
 

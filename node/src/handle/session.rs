@@ -16,8 +16,10 @@ use tokio::time::{sleep, timeout};
 #[derive(Clone)]
 struct NodeSession {
     node: NodeHandle,
-    /// Receives the number of the commit batch that contains the latest step.
-    last_batch: Option<Arc<AtomicU64>>,
+    /// The number of the commit batch that contains the latest step.
+    ///
+    /// A commit often begins before the request's task resumes. Without this number, a flush would wait for the following commit too.
+    last_batch: Arc<AtomicU64>,
 }
 
 impl NodeHandle {
@@ -29,17 +31,7 @@ impl NodeHandle {
     }
 
     pub(crate) fn session(&self) -> impl Session + use<> {
-        NodeSession { node: self.clone(), last_batch: None }
-    }
-
-    /// Like [`request`](Self::request), but its flush waits only for the commit batch that contains its changes.
-    ///
-    /// A commit often begins before the request's task resumes. A plain flush would then wait for the following commit too.
-    pub(crate) fn request_tracking_batch<R: Request>(
-        &self,
-        request: R,
-    ) -> impl Future<Output = Result<R::Response, R::Error>> + Send + use<R> {
-        request.run(NodeSession { node: self.clone(), last_batch: Some(Arc::default()) })
+        NodeSession { node: self.clone(), last_batch: Arc::default() }
     }
 
     /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
@@ -50,11 +42,11 @@ impl NodeHandle {
 
 impl Session for NodeSession {
     fn token_name(&self) -> Option<Arc<str>> {
-        self.node.author_token_name()
+        self.node.1.token_name.clone()
     }
 
-    fn requires_seed(&self) -> bool {
-        self.node.0.requires_seed
+    fn is_durable(&self) -> bool {
+        self.node.0.is_durable
     }
 
     fn has_disk(&self) -> bool {
@@ -73,7 +65,7 @@ impl Session for NodeSession {
         let last_batch = self.last_batch.clone();
         self.node.call_driver(move |driver| {
             let result = step(&mut driver.logic.agent, driver.clock.now());
-            if let Some((last_batch, disk)) = last_batch.zip(driver.logic.disk.as_ref()) {
+            if let Some(disk) = &driver.logic.disk {
                 last_batch.store(disk.next_batch(), Ordering::SeqCst);
             }
             result
@@ -91,8 +83,11 @@ impl Session for NodeSession {
         sleep(duration).await;
     }
 
-    async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
-        let Ok(opened) = timeout(limit, self.node.wait_until_ready()).await else { return Ok(false) };
+    async fn wait_for_data(&self, limit: Duration) -> Result<bool, Stopped> {
+        if self.node.1.accepts_partial_data {
+            return Ok(true);
+        }
+        let Ok(opened) = timeout(limit, self.node.wait_for_data()).await else { return Ok(false) };
         opened?;
         Ok(true)
     }
@@ -105,10 +100,7 @@ impl Session for NodeSession {
     }
 
     async fn flush(&self) -> Result<(), FlushError> {
-        match &self.last_batch {
-            Some(batch) => self.node.disk()?.flush_batch(batch.load(Ordering::SeqCst)).await,
-            None => self.node.flush().await,
-        }
+        self.node.disk()?.flush_batch(self.last_batch.load(Ordering::SeqCst)).await
     }
 
     async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {

@@ -7,8 +7,8 @@ use rumormill_core::Address;
 use std::time::Duration;
 use tokio::time::sleep_until;
 
-/// How long after a node's start its calls wait for the first sync. It exceeds the 10 s after which a node whose seeds do not
-/// respond becomes the first of its cluster.
+/// How long after a node's start the calls that can fail wait for the first sync. It exceeds the 10 s for which a node with data
+/// waits for a peer.
 const STARTUP_WAIT: Duration = Duration::from_secs(15);
 
 /// An error from [`NodeHandle::check_cluster_key`].
@@ -39,15 +39,11 @@ impl NodeHandle {
     /// # Errors
     /// Also fails if the node has stopped.
     pub async fn check_cluster_key(&self) -> Result<(), ClusterKeyError> {
-        self.wait_before_read().await;
+        self.wait_for_first_sync(STARTUP_WAIT).await;
         match self.call_driver(|driver| driver.dial_errors.rejection().cloned()).await? {
             Some((seed, reason)) => Err(ClusterKeyError::Rejected { seed, reason }),
             None => Ok(()),
         }
-    }
-
-    pub(crate) async fn wait_before_read(&self) {
-        self.wait_for_first_sync(STARTUP_WAIT).await;
     }
 
     /// Waits before a request that needs the stored data. The request itself then waits for the remaining time.
@@ -56,7 +52,7 @@ impl NodeHandle {
     }
 
     async fn wait_for_first_sync(&self, uptime_max: Duration) {
-        if self.has_been_ready() {
+        if self.has_data() {
             return;
         }
         // The timer is created on the driver's task, because the caller may run outside a tokio runtime.
@@ -65,7 +61,7 @@ impl NodeHandle {
         // A node that has left still serves reads, and one that has stopped fails the caller's next step.
         tokio::select! {
             biased;
-            _ = self.wait_until_ready() => {}
+            _ = self.wait_for_data() => {}
             () = timer => {}
         }
     }

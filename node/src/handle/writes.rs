@@ -2,7 +2,7 @@
 
 use super::node_handle::NodeHandle;
 use rumormill_agent::convert::{Entry, to_entry_view};
-use rumormill_agent::request::WriteKey;
+use rumormill_agent::request::{Request, WriteKey, save};
 use rumormill_agent::write::{
     Change, ChangeError, Condition, ValidatedChange, Written, depends_on_stored_data, parse_client_key,
 };
@@ -13,14 +13,13 @@ use rumormill_core::store::Value;
 use std::time::Duration;
 
 impl NodeHandle {
-    /// Sets a register and returns the new entry. The write is visible on this node immediately and is
-    /// replicated in the background.
+    /// Sets a register and returns the new entry. The write is [saved](Self#durability), and is replicated in the background.
     ///
     /// The value is stored as JSON, in which a `Vec<u8>` is an array of numbers. Use [`set_bytes`](Self::set_bytes) for binary data.
     ///
     /// # Errors
-    /// Fails if the key or value is invalid, the key holds another kind of value, the store is full, or the
-    /// node has left or stopped.
+    /// Fails if the key or value is invalid, the key holds another kind of value, the store is full, the
+    /// disk is failing, or the node has left or stopped.
     pub async fn set(
         &self,
         key: &str,
@@ -186,6 +185,9 @@ impl NodeHandle {
         change: ValidatedChange,
         condition: Condition,
     ) -> Result<(bool, Option<Entry>), ChangeError> {
-        self.request(WriteKey { key: key.to_owned(), change, condition }).await
+        let session = self.session();
+        let written = WriteKey { key: key.to_owned(), change, condition }.run(session.clone()).await?;
+        save(&session).await?;
+        Ok(written)
     }
 }

@@ -195,6 +195,10 @@ impl From<ChangeError> for Failure {
             }
             ChangeError::MissingChunks { .. } => missing_chunks_error(detail),
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
+            ChangeError::DiskFailing { .. } => {
+                problem(StatusCode::INSUFFICIENT_STORAGE, "disk-failing", "Disk is failing", detail)
+            }
+            ChangeError::NotSaved { reason, .. } => FlushError::Refused(reason).into(),
             ChangeError::Leaf => leaf_error(detail),
             ChangeError::Left => {
                 problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)

@@ -58,7 +58,7 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
         Notice::Sync(SyncState::Incomplete) => warn!(
             target: TARGET,
             %node,
-            "the first sync has stalled and data is missing; the node serves what it has and keeps trying; \
+            "the first sync has stalled and data is missing; the node serves only the keys that it has, and keeps trying; \
              do not restart other nodes until it is synced, or run `rumormill accept-loss` if the data is \
              permanently lost"
         ),

@@ -23,9 +23,10 @@ pub(crate) trait Redact: Sized {
 }
 
 /// Removes the numbers of entries, which reveal the size of the store.
-pub(crate) fn hide_entry_counts(sync: &mut SyncView) {
+pub(crate) fn hide_sync_details(sync: &mut SyncView) {
     sync.keys = None;
     sync.of = None;
+    sync.awaited_seeds.clear();
 }
 
 impl Redact for StatusView {
@@ -45,7 +46,7 @@ impl Redact for ExtendedStatus {
             uplink.grant = None;
         }
         if let Some(sync) = &mut self.extension.sync {
-            hide_entry_counts(sync);
+            hide_sync_details(sync);
         }
         self.extension.scope = Some(scope.prefixes().to_vec());
     }

@@ -111,7 +111,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn keys(&self, prefix: &str) -> Result<Vec<EntryView>, Stopped> {
-        self.wait_before_read().await;
+        self.wait_for_data().await?;
         let reader = ScopedReader::unrestricted(self);
         let mut scan = KeyScan::new(&reader, reader.select(prefix)).allow_unmirrored();
         let mut entries = Vec::new();

@@ -24,6 +24,7 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
@@ -90,6 +91,7 @@ impl CommitTask {
             final_batch: Arc::default(),
             commit_requested: commit_requested.clone(),
             pending_changes_max,
+            runtime: Handle::current(),
             progress: watched,
             history_rewrites: history_rewrites.subscribe(),
         };
@@ -262,14 +264,16 @@ mod tests {
     use super::*;
     use crate::{Node, NodeHandle};
     use futures_util::FutureExt;
+    use futures_util::future::join_all;
     use rumormill_agent::request::{ConfirmedWrite, WriteKey};
-    use rumormill_agent::write::{Condition, ValidatedChange};
+    use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
+    use std::collections::BTreeSet;
     use std::path::PathBuf;
 
     /// Starts a node that never commits because of the interval, and returns it with its data directory.
-    async fn start(name: &str, pending_changes_max: usize) -> (NodeHandle, PathBuf) {
+    async fn start(name: &str, pending_changes_max: usize, is_durable: bool) -> (NodeHandle, PathBuf) {
         let directory = std::env::temp_dir().join(format!("rumormill-{name}-{}", std::process::id()));
-        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).durable(is_durable);
         builder.commit_schedule =
             CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max };
         (builder.start().await.expect("start"), directory)
@@ -277,7 +281,7 @@ mod tests {
 
     #[tokio::test]
     async fn purge_is_on_disk_when_it_returns() {
-        let (node, directory) = start("purge", CHANGES_MAX).await;
+        let (node, directory) = start("purge", CHANGES_MAX, false).await;
         let contains = |file: &str, text: &str| {
             let bytes = std::fs::read(directory.join(file)).expect("read the file");
             String::from_utf8_lossy(&bytes).contains(text)
@@ -294,12 +298,11 @@ mod tests {
 
     #[tokio::test]
     async fn durable_write_needs_only_the_commit_that_follows_it() {
-        let (node, directory) = start("batch", CHANGES_MAX).await;
+        let (node, directory) = start("batch", CHANGES_MAX, false).await;
         let disk = node.disk().expect("a data directory");
         let change = ValidatedChange::Increment(1);
         let write = WriteKey { key: "k".to_owned(), change, condition: Condition::Always };
-        let mut durable =
-            pin!(node.request_tracking_batch(ConfirmedWrite { write, is_durable: true, acks: None }));
+        let mut durable = pin!(node.request(ConfirmedWrite { write, is_durable: Some(true), acks: None }));
         // The request queues its write, and is not polled again until the commit for another client has taken it.
         assert!(durable.as_mut().now_or_never().is_none());
         assert!(node.get("k").await.expect("get").is_some());
@@ -311,6 +314,69 @@ mod tests {
         disk.flush_batch(disk.next_batch()).await.expect("flush");
         assert_eq!(disk.view().commits, 2);
         node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    async fn unsaved_count(node: &NodeHandle) -> usize {
+        node.call_agent(|agent, _| agent.engine().state().unsaved()).await.expect("the node runs")
+    }
+
+    #[tokio::test]
+    async fn writes_are_saved_by_default_and_share_commits() {
+        let (node, directory) = start("default", CHANGES_MAX, true).await;
+        let disk = node.disk().expect("a data directory");
+        node.set("k", 1).await.expect("set");
+        assert_eq!(disk.view().commits, 1);
+        node.set("k", 2).await.expect("set");
+        node.rollback("k", Default::default()).await.expect("roll back");
+        assert_eq!(unsaved_count(&node).await, 0);
+
+        let before = disk.view().commits;
+        let shared = node.shared::<BTreeSet<u32>>("numbers");
+        let increments = join_all((0..100).map(|_| node.increment("count", 1)));
+        assert!(increments.await.iter().all(Result::is_ok));
+        assert!(disk.view().commits - before <= 10, "{} commits", disk.view().commits - before);
+        shared.update(|numbers| numbers.insert(1)).await.expect("update");
+        assert_eq!(unsaved_count(&node).await, 0);
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    #[tokio::test]
+    async fn failing_disk_rejects_a_write_before_applying_it_but_accepts_a_delete() {
+        let (node, directory) = start("failing", CHANGES_MAX, true).await;
+        node.increment("count", 1).await.expect("increment");
+        node.call_agent(|agent, now| agent.set_disk_fault(Some("full"), now)).await.expect("the node runs");
+        let rejected = node.increment("count", 1).await;
+        assert!(matches!(rejected, Err(ChangeError::DiskFailing { .. })), "{rejected:?}");
+        assert_eq!(node.get("count").await, Ok(Some(1.into())));
+
+        let write = WriteKey {
+            key: "k".to_owned(),
+            change: ValidatedChange::Increment(1),
+            condition: Condition::Always,
+        };
+        node.request(ConfirmedWrite { write, is_durable: Some(false), acks: None })
+            .await
+            .expect("an opt-out");
+        assert_eq!(node.delete("count").await, Ok(true));
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    #[test]
+    fn durable_write_can_be_awaited_outside_a_runtime() {
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+        let (node, directory) = runtime.block_on(start("outside", CHANGES_MAX, true));
+        let mut write = pin!(node.set("k", 1));
+        let result = loop {
+            match write.as_mut().now_or_never() {
+                Some(result) => break result,
+                None => std::thread::yield_now(),
+            }
+        };
+        result.expect("set");
+        runtime.block_on(node.shutdown());
         std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
@@ -339,7 +405,7 @@ mod tests {
 
     #[tokio::test]
     async fn burst_of_changes_triggers_a_commit() {
-        let (node, directory) = start("burst", 10).await;
+        let (node, directory) = start("burst", 10, false).await;
         let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {
             for at in 0..10 {

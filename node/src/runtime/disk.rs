@@ -7,6 +7,7 @@ use rumormill_api::DiskView;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tracing::error;
@@ -25,6 +26,8 @@ pub(crate) struct CommitHandle {
     pub(super) final_batch: Arc<OnceLock<u64>>,
     pub(super) commit_requested: Arc<Notify>,
     pub(super) pending_changes_max: usize,
+    /// Provides the timers, because a write can be awaited outside a runtime.
+    pub(super) runtime: Handle,
     pub(super) progress: watch::Receiver<CommitProgress>,
     pub(super) history_rewrites: watch::Receiver<RewriteResult>,
 }
@@ -37,7 +40,7 @@ impl CommitHandle {
         }
     }
 
-    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing, and otherwise after [`DISK_WAIT_MAX`].
+    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing or stalled, and otherwise after [`DISK_WAIT_MAX`].
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
         self.flush_batch(self.next_batch()).await
     }
@@ -54,7 +57,11 @@ impl CommitHandle {
         }
         let mut progress = self.progress.clone();
         let done = progress.wait_for(|progress| progress.flush_result(batch).is_some());
-        let done = timeout(DISK_WAIT_MAX, done).await.map_err(|_| wait_timed_out())?;
+        let done = {
+            let _entered = self.runtime.enter();
+            timeout(DISK_WAIT_MAX, done)
+        };
+        let done = done.await.map_err(|_| wait_timed_out())?;
         done.map_err(|_| Stopped)?.flush_result(batch).expect("the wait has ended")
     }
 

@@ -1,8 +1,8 @@
 //! The gate for operations that need a complete store.
 //!
 //! A node that starts without data serves requests while its first sync is still running. An operation that needs a
-//! complete store waits for the gate, which opens when the node becomes ready and never closes again. Each route
-//! declares its [`SyncRequirement`], and library calls wait for the gate themselves.
+//! complete store waits for the gate, which is open while the node is synced. It closes again only if a node that has assumed to be complete
+//! learns of missing data. Each route declares its [`SyncRequirement`], and library calls wait for the gate themselves.
 
 use rumormill_agent::Agent;
 use tokio::sync::watch;
@@ -16,9 +16,8 @@ pub(crate) enum SyncRequirement {
     /// stored as keys and may not have arrived yet. The handler can still wait for some arguments, such as the
     /// condition of a write.
     Revocations,
-    /// Like `Revocations`, for an operation on the cluster's data. On a node that requires a seed, every client
-    /// waits: a read would report data as absent, and a write would count as the node's own data after a restart.
-    Seed,
+    /// Like `Revocations` if the node has the key that the request reads, and otherwise like `Ready`.
+    Key,
     /// The operation waits for the gate, because a partial store or member list would give a wrong result.
     Ready,
 }
@@ -34,10 +33,9 @@ impl ReadinessGate {
         self.is_open.subscribe()
     }
 
-    /// Opens the gate if the node has become ready.
-    pub(crate) fn open_if_ready(&self, agent: &Agent) {
-        if !*self.is_open.borrow() && agent.has_data() {
-            self.is_open.send_replace(true);
+    pub(crate) fn update(&self, agent: &Agent) {
+        if *self.is_open.borrow() != agent.has_data() {
+            self.is_open.send_replace(agent.has_data());
         }
     }
 }

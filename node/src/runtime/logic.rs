@@ -121,7 +121,7 @@ impl Logic for NodeLogic {
         if self.mirrored_scope.borrow().as_ref() != self.agent.mirrored_scope() {
             self.mirrored_scope.send_replace(self.agent.mirrored_scope().cloned());
         }
-        self.gate.open_if_ready(&self.agent);
+        self.gate.update(&self.agent);
         self.events.on_drained(self.agent.engine());
         None
     }

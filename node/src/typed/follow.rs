@@ -20,7 +20,7 @@ pub(super) async fn follow_key<T: Send + Sync + 'static>(
         let decoded = catch_unwind(AssertUnwindSafe(|| decode(key, entry)));
         decoded.unwrap_or_else(|_| Err(ValueError::Panicked { key: key.clone() }))
     };
-    node.wait_until_ready().await?;
+    node.wait_for_data().await?;
     let mut changes = node.watch(key.as_str()).await?;
     let entry = node.entry_view(key.as_str()).await?;
     let (initial, error) = match (decode(&key, entry.as_ref()), fallback) {

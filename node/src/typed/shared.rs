@@ -5,6 +5,7 @@ use super::follow::follow_key;
 use super::watched::Watched;
 use crate::handle::NodeHandle;
 use rumormill_agent::convert::Entry;
+use rumormill_agent::request::{Request, WriteKey, save};
 use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_core::merge::{
     Merge, MergeError, UnknownFields, apply_update, encode, merge_all, merge_for_update,
@@ -34,7 +35,7 @@ use std::marker::PhantomData;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// All methods wait until the node is [ready](NodeHandle::ready). Cloning is cheap.
+/// All methods wait until the node is [synced](NodeHandle::synced). Cloning is cheap.
 pub struct Shared<T> {
     node: NodeHandle,
     key: String,
@@ -61,7 +62,7 @@ impl<T: Merge> Shared<T> {
     /// Fails if the key is invalid, if it contains a value that is not a `T`, or if the node has stopped.
     pub async fn get(&self) -> Result<T, ValueError> {
         let key = Key::new(&self.key)?;
-        self.node.wait_until_ready().await?;
+        self.node.wait_for_data().await?;
         let entry = self.node.entry_view(&self.key).await?;
         merge_entry(&key, entry.as_ref())
     }
@@ -82,19 +83,21 @@ impl<T: Merge> Shared<T> {
     pub async fn update<R>(&self, change: impl FnOnce(&mut T) -> R) -> Result<R, ValueError> {
         let key = Key::new(&self.key)?;
         let merge_error = |cause| ValueError::Merge { key: key.clone(), cause };
-        self.node.wait_until_ready().await?;
+        self.node.wait_for_data().await?;
         // Two local updates must not start from the same value: a merge could not tell two increments from one.
-        let _turn = self.node.0.update_locks.lock(&key).await;
+        let turn = self.node.0.update_locks.lock(&key).await;
 
         let mut entry = self.node.entry_view(&self.key).await?;
         let mut siblings = parse_siblings(&key, entry.as_ref()).map_err(merge_error)?;
         let (result, changed) = apply_update(&siblings, self.unknown_fields, change).map_err(merge_error)?;
         let Some(mut value) = changed else { return Ok(result) };
+        let session = self.node.session();
         loop {
             let encoded = encode(&value).map_err(merge_error)?;
             let condition = entry.map_or(Condition::Absent, |entry| Condition::OneOf(vec![entry.version]));
-            match self.node.change_client_key(&self.key, ValidatedChange::Put(encoded), condition).await {
-                Ok(_) => return Ok(result),
+            let write = WriteKey { key: self.key.clone(), change: ValidatedChange::Put(encoded), condition };
+            match write.run(session.clone()).await {
+                Ok(_) => break,
                 Err(ChangeError::PreconditionFailed { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -107,6 +110,10 @@ impl<T: Merge> Shared<T> {
             }
             siblings = latest;
         }
+        // The next updates can share this commit.
+        drop(turn);
+        save(&session).await?;
+        Ok(result)
     }
 
     /// Loads the merged value, and keeps it up to date.

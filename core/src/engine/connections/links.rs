@@ -371,7 +371,7 @@ impl<S: State> Engine<S> {
     fn back_off_seed(&mut self, target: Option<&DialTarget>, refusal: Option<CloseCode>, now: Instant) {
         if let Some(DialTarget::Seed(address)) = target {
             self.seeds.on_dial_failed(address, &self.config.tuning, &mut self.rng, now);
-            if let Some(at) = self.first_sync.final_dials_at() {
+            if let Some(at) = self.first_sync.seed_backoff_limit(now) {
                 self.seeds.limit_backoff(address, refusal, at);
             }
         }

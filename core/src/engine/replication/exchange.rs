@@ -72,6 +72,7 @@ impl<S: State> Engine<S> {
             && let Some(peer) = self.to_first_sync_peer(from, extensions.first_sync_flag)
         {
             self.first_sync.on_contact(peer, now);
+            self.on_first_sync_flag(from, extensions.first_sync_flag);
         }
         if kind.is_payload() && self.state.uses_notes() {
             // A browser client must not be able to attribute its writes to another client.

@@ -4,10 +4,12 @@ use crate::engine::{Engine, Notice};
 use crate::id::{Address, NodeId};
 use crate::membership::Status;
 use crate::state::State;
-use crate::store::Store;
-use crate::sync::first_sync::{SyncConditions, SyncPeer, SyncState, SyncStatus};
+use crate::store::{Store, SyncRecord};
+use crate::sync::first_sync::{SeedPolicy, SeedResponses, SyncConditions, SyncPeer, SyncState, SyncStatus};
 use crate::time::{Duration, Instant};
+use crate::transport::seeds::Seed;
 use crate::wire::SyncFlag;
+use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
     /// Returns the state and progress of the first sync. Each change of state is also reported as
@@ -23,18 +25,27 @@ impl<S: State> Engine<S> {
         self.update_first_sync_state();
     }
 
-    /// Sets whether a node without data stays in [`SyncState::Starting`] until it has reached a seed. A node that has
-    /// no seed other than itself waits for any peer.
-    ///
-    /// By default, a node that finds no peer assumes that it is the first of its cluster. Call this before the first input.
-    pub fn set_require_seed(&mut self, is_required: bool) {
-        self.first_sync.requires_seed = is_required;
+    /// Sets whether a node that starts without data waits for its cluster. Call this before the first input.
+    pub fn set_seed_policy(&mut self, policy: SeedPolicy) {
+        self.first_sync.seed_policy = policy;
     }
 
-    /// Sets whether a node that [requires a seed](Self::set_require_seed) also waits while any seed has not responded,
-    /// unless it has found a synced peer. Two empty nodes that reach only each other then do not become ready.
-    pub fn set_require_all_seeds(&mut self, is_required: bool) {
-        self.first_sync.requires_all_seeds = is_required;
+    /// Returns `true` while the [seed policy](Self::set_seed_policy) keeps the node in [`SyncState::Starting`].
+    pub fn awaits_seed(&self) -> bool {
+        self.first_sync.awaits_seed(self.seed_responses())
+    }
+
+    /// Returns the seeds that have not responded, while the node [waits](Self::awaits_seed).
+    pub fn awaited_seeds(&self) -> Vec<Address> {
+        if self.awaits_seed() { self.unresponsive_seeds().cloned().collect() } else { Vec::new() }
+    }
+
+    /// Returns `true` if the node has a seed besides itself and has never synchronised, whatever its seed policy.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn awaits_cluster(&self) -> bool {
+        !self.first_sync.has_synchronised && self.seeds_from_startup().next().is_some()
     }
 
     /// Sets whether the name of a seed has not been resolved, and so may have further addresses.
@@ -79,24 +90,26 @@ impl<S: State> Engine<S> {
     /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn may_lack_data_of_seeds(&self) -> bool {
-        let has_data = self.state.version().writes > self.first_sync.own_write_count;
-        !has_data && self.has_unanswered_seed() && self.has_reached_no_seed() && !self.seeds.contains_self()
+        !self.first_sync.has_synchronised
+            && self.has_unanswered_seed()
+            && self.has_reached_no_seed()
+            && !self.seeds.contains_self()
     }
 
-    /// Gives up on the missing data of an [incomplete](SyncState::Incomplete) node, which becomes synced. The
-    /// data is still merged if a peer supplies it later.
+    /// Gives up on the missing data of a node that is [incomplete](SyncState::Incomplete) or [waits for a seed](Self::awaits_seed).
+    /// The node becomes synced. The data is still merged if a peer supplies it later.
     ///
     /// Returns `false`, and changes nothing, if the node is in any other state.
     pub fn accept_data_loss(&mut self, now: Instant) -> bool {
         self.advance_time(now);
-        let is_incomplete = self.sync_status().state == SyncState::Incomplete;
-        if is_incomplete {
+        let lacks_data = self.sync_status().state == SyncState::Incomplete || self.awaits_seed();
+        if lacks_data {
             self.state.clear_deficit();
             self.first_sync.accept_incomplete_store();
             self.instance_lists.complete_first_sync();
-            self.update_first_sync_state();
+            self.queue_notice(Notice::Sync(SyncState::Synced));
         }
-        is_incomplete
+        lacks_data
     }
 
     pub(in crate::engine) fn update_first_sync_state(&mut self) {
@@ -115,8 +128,7 @@ impl<S: State> Engine<S> {
         SyncConditions {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
-            has_reached_seed: self.has_reached_seed(),
-            has_reached_all_seeds: !self.first_sync.requires_all_seeds || self.has_reached_all_seeds(),
+            seeds: self.seed_responses(),
             has_deficit: self.state.has_deficit(),
             awaits_service_instances: !self.is_light_client()
                 && self.instance_lists.blocks_first_sync(self.members()),
@@ -124,18 +136,24 @@ impl<S: State> Engine<S> {
         }
     }
 
-    fn has_reached_seed(&self) -> bool {
-        if !self.first_sync.requires_seed || self.seeds.has_any_responded() || self.seeds.are_all_self() {
-            return true;
+    fn seed_responses(&self) -> SeedResponses {
+        // Most nodes never need the scan of their member list.
+        if !self.first_sync.may_await_seed() || self.seeds_from_startup().next().is_none() {
+            SeedResponses::NoSeeds
+        } else if self.seeds.has_unresolved_name || self.unresponsive_seeds().next().is_some() {
+            SeedResponses::Pending
+        } else {
+            SeedResponses::Complete
         }
-        // A seed that has dialled this node is not dialled in return.
-        let peers = self.links.peers();
-        let mut addresses = peers.iter().filter_map(|peer| self.members().member(peer)?.address.as_ref());
-        addresses.any(|address| self.seeds.unanswered().any(|seed| seed == address))
     }
 
-    fn has_reached_all_seeds(&self) -> bool {
-        !self.seeds.has_unresolved_name && self.seeds.unanswered().all(|seed| self.is_member_address(seed))
+    fn seeds_from_startup(&self) -> impl Iterator<Item = &Seed> {
+        self.seeds.configured_at_startup().filter(|seed| Some(&seed.address) != self.config.address.as_ref())
+    }
+
+    fn unresponsive_seeds(&self) -> impl Iterator<Item = &Address> {
+        let unanswered = self.seeds_from_startup().filter(|seed| seed.last_responder.is_none());
+        unanswered.map(|seed| &seed.address).filter(|address| !self.is_member_address(address))
     }
 
     /// Returns `true` if another active member has this address. Such a seed is not dialled.
@@ -146,7 +164,21 @@ impl<S: State> Engine<S> {
     }
 
     pub(in crate::engine) fn first_sync_flag(&self) -> SyncFlag {
-        self.first_sync.flag_to_send(self.state.has_deficit())
+        let seeds = self.seed_responses();
+        let awaits_response = seeds == SeedResponses::Pending && self.first_sync.awaits_seed(seeds);
+        self.first_sync.flag_to_send(self.state.has_deficit(), awaits_response)
+    }
+
+    /// Records the flag of an anti-entropy message, which unlike a handshake shows whether its sender waits for a seed.
+    pub(in crate::engine) fn on_first_sync_flag(&mut self, from: &NodeId, flag: SyncFlag) {
+        if !self.first_sync.may_await_seed() || flag == SyncFlag::AWAITING_SEED {
+            return;
+        }
+        let address = self.members().member(from).and_then(|member| member.address.as_ref());
+        let is_sender =
+            |seed: &Seed| seed.last_responder.as_ref() == Some(from) || Some(&seed.address) == address;
+        let is_seed = self.seeds_from_startup().any(is_sender);
+        self.first_sync.has_unblocked_seed |= is_seed;
     }
 
     /// Describes the sender of a message for the first sync. Returns `None` for a browser client, which may
@@ -187,6 +219,32 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the store is missing at most one repair batch, as far as this node knows.
     pub(in crate::engine) fn is_up_to_date(&self) -> bool {
         self.has_caught_up() && self.repair().is_none()
+    }
+}
+
+impl Engine<Store> {
+    /// Makes the next [`save`](Self::save) include whether the node has synchronised.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn update_sync_record(&mut self) {
+        let record = if self.first_sync.has_synchronised {
+            Some(SyncRecord::Synchronised)
+        } else {
+            // The writes of a node without seeds are its cluster's data.
+            self.awaits_cluster().then_some(SyncRecord::Waiting)
+        };
+        self.state.set_sync_record(record);
+    }
+
+    /// Continues from the record that an earlier generation has saved. Call this before the first input.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn resume_from_sync_record(&mut self) {
+        if let Some(record) = self.state.sync_record() {
+            self.first_sync.has_synchronised = record == SyncRecord::Synchronised;
+        }
     }
 }
 

@@ -22,6 +22,14 @@ impl Agent {
         if is_active_member(&self.engine) { Ok(()) } else { Err(ChangeError::Left) }
     }
 
+    /// Fails while the disk is failing or stalled, so that a write is rejected before it takes effect.
+    pub(crate) fn require_working_disk(&self) -> Result<(), ChangeError> {
+        match &self.disk_fault {
+            Some(reason) => Err(ChangeError::DiskFailing { reason: reason.clone() }),
+            None => Ok(()),
+        }
+    }
+
     /// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns
     /// `true` if the store has changed.
     pub(crate) fn apply_change(

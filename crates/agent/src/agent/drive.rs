@@ -106,11 +106,13 @@ impl Agent {
     pub(crate) fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
         self.input_time.set(now);
         let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
+        self.engine.update_sync_record();
         UncommittedChanges { store: self.engine.save(), history, old_data_copies: self.old_data.take() }
     }
 
     /// Records why commits fail or stall, or with `None` that they succeed.
     pub fn set_disk_fault(&mut self, fault: Option<&str>, now: Instant) {
+        self.disk_fault = fault.map(str::to_owned);
         self.incidents.on_disk_fault(
             self.engine.id(),
             fault,
@@ -252,6 +254,7 @@ impl Agent {
             self.guard.on_round(&mut self.engine, now);
             self.update_hold_incidents(now);
             self.advance_startup(now);
+            self.log_wait_for_seed(now);
         }
     }
 

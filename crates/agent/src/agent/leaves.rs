@@ -153,8 +153,7 @@ impl Agent {
     fn on_round_for_leaves(&mut self, now: Instant) {
         let is_synced =
             self.engine.sync_status().state == SyncState::Synced && is_active_member(&self.engine);
-        // A write would count as data of the node's own, while it still waits for its seeds.
-        if is_synced && !self.engine.may_lack_data_of_seeds() {
+        if is_synced {
             announce_hub(self.hub.is_some(), &mut self.engine, now);
         }
         let Some(hub) = &mut self.hub else { return };

@@ -6,6 +6,12 @@ use crate::rebuild::node_that_stops_updates;
 use rumormill_api::{NOT_CHECKED, SyncView};
 use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::{Duration, Instant, NodeId};
+use tracing::warn;
+
+/// How long after its start a node first logs that it waits for a seed.
+pub(super) const WAIT_LOG_DELAY: Duration = Duration::from_secs(5);
+
+const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(300);
 
 /// How long after its start a node waits for the first results of its checks. It is three times a check's default timeout.
 const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(15);
@@ -28,9 +34,9 @@ pub enum NotComplete {
 }
 
 impl Agent {
-    /// Returns `true` if the node has ended its first sync, so that a missing key does not exist.
+    /// Returns `true` if the node knows of no missing data, so that it may report a key as absent. A later transfer can end that.
     pub fn has_data(&self) -> bool {
-        self.engine.sync_status().is_ready && !self.awaits_first_copy()
+        self.engine.sync_status().state == SyncState::Synced && !self.awaits_first_copy()
     }
 
     /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
@@ -41,7 +47,7 @@ impl Agent {
         if self.awaits_first_copy() {
             return Err("the leaf has not received its keys from a hub yet");
         }
-        // The engine's own timers decide, so that readiness and the gate always agree.
+        // The engine's own timers decide, so that readiness and the gate agree.
         Readiness::default().check(&self.engine, Duration::ZERO)
     }
 
@@ -65,9 +71,9 @@ impl Agent {
         view.may_lack_data =
             view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
         view.has_other_seed = self.engine.has_other_seed();
-        // A node that has never met a member has saved no contacts, so a restart does not make its own writes look like a cluster's data.
-        view.awaits_cluster =
-            !self.engine.has_met_cluster() && (self.started_empty || self.engine.contacts().is_empty());
+        view.awaits_cluster = self.engine.awaits_cluster();
+        view.awaits_seed = self.engine.awaits_seed();
+        view.awaited_seeds = self.engine.awaited_seeds();
         if self.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
@@ -106,6 +112,18 @@ impl Agent {
     pub(crate) fn advance_startup(&mut self, now: Instant) {
         if self.startup_began_at.is_some() {
             let _ = self.check_complete(now);
+        }
+    }
+
+    /// Logs what the node waits for, once that has taken longer than a usual start.
+    pub(super) fn log_wait_for_seed(&mut self, now: Instant) {
+        if self.next_wait_log_at > now || !self.engine.awaits_seed() {
+            return;
+        }
+        self.next_wait_log_at = now + WAIT_LOG_INTERVAL;
+        let sync = self.sync_view(now);
+        if let Some(remedy) = sync.remedy() {
+            warn!(target: "rumormill_node::handle", node = %self.engine.id(), "the node is {sync}; {remedy}");
         }
     }
 

@@ -1,6 +1,7 @@
 //! The state of an agent, and its start.
 
 use super::output::Output;
+use super::readiness::WAIT_LOG_DELAY;
 use crate::capacity::StoreCapacity;
 use crate::chunks::ChunkKeeper;
 use crate::deploy::admission::Admissions;
@@ -68,6 +69,9 @@ pub struct Agent {
     /// `None` once the node has been complete.
     pub(super) startup_began_at: Option<Instant>,
     pub(super) started_empty: bool,
+    pub(super) next_wait_log_at: Instant,
+    /// The reason that commits fail or stall.
+    pub(super) disk_fault: Option<String>,
     /// The misconfigurations that only the driver can notice.
     pub(super) reported_misconfigurations: BTreeSet<Misconfiguration>,
     pub(crate) survey_count: u64,
@@ -103,6 +107,7 @@ impl Agent {
         let capacity = StoreCapacity::new(config.store_bytes_max, config.store_memory_max, &mut store);
         let mut engine = create_engine(store)?;
         engine.set_batch_size(BatchSize::Growing);
+        engine.resume_from_sync_record();
 
         registry.network_checks_max = config.network_checks_max;
         registry.check_clock_behind_us = config.check_clock_behind_us;
@@ -115,6 +120,8 @@ impl Agent {
             chunks: ChunkKeeper::new(engine.state()),
             startup_began_at: Some(now),
             started_empty: engine.state().is_empty(),
+            next_wait_log_at: now + WAIT_LOG_DELAY,
+            disk_fault: None,
             reported_misconfigurations: BTreeSet::new(),
             fleet: read_fleet(engine.state()),
             engine,

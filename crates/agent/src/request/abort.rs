@@ -1,6 +1,6 @@
 //! Aborts rollouts, directly or on behalf of a rollback or a revocation.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_ready, save};
 use crate::agent::Agent;
 use crate::error::Stopped;
 use crate::reserved::apply_write;
@@ -40,6 +40,7 @@ impl Request for AbortRollout {
         });
         let mut rollout = abort.await??;
         rollout.abort_confirmed = Some(confirm_writes(&session).await?);
+        save(&session).await?;
         Ok(rollout)
     }
 }

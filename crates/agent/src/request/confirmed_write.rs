@@ -1,9 +1,9 @@
 //! Writes a key, and waits for the disk and for other nodes.
 
-use super::session::{Request, Session};
+use super::session::{Request, Session, save_regardless};
 use super::write_key::WriteKey;
 use crate::convert::Entry;
-use crate::error::{FlushError, Stopped};
+use crate::error::FlushError;
 use crate::write::ChangeError;
 use futures_util::future::try_join;
 use rumormill_core::{Engine, Instant, Store};
@@ -14,8 +14,8 @@ pub const ACKS_MAX: u32 = 16;
 #[derive(Debug, Clone)]
 pub struct ConfirmedWrite {
     pub write: WriteKey,
-    /// Whether the response waits until the write is on this node's disk.
-    pub is_durable: bool,
+    /// Whether the response waits until the write is on this node's disk. With `None`, the session decides.
+    pub is_durable: Option<bool>,
     /// The number of other nodes for whose acknowledgements the response waits.
     pub acks: Option<u32>,
 }
@@ -39,13 +39,11 @@ pub enum ConfirmError {
     /// Nothing was written.
     #[error("acks must be 1 to {ACKS_MAX}; omit it to respond without waiting")]
     InvalidAcks,
+    /// Nothing was written.
+    #[error("{}", FlushError::NoDisk)]
+    NoDisk,
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// The write has taken effect, unless the node has no disk.
-    #[error(transparent)]
-    Flush(#[from] FlushError),
-    #[error(transparent)]
-    Stopped(#[from] Stopped),
 }
 
 impl Request for ConfirmedWrite {
@@ -57,16 +55,12 @@ impl Request for ConfirmedWrite {
         if acks.is_some_and(|acks| !(1..=ACKS_MAX).contains(&acks)) {
             return Err(ConfirmError::InvalidAcks);
         }
+        let is_durable = is_durable.unwrap_or(session.is_durable());
         if is_durable && !session.has_disk() {
-            return Err(FlushError::NoDisk.into());
+            return Err(ConfirmError::NoDisk);
         }
-        let (has_changed, entry) = write.run(session.clone()).await?;
-        let flushed = async {
-            if is_durable {
-                session.flush().await?;
-            }
-            Ok::<_, ConfirmError>(())
-        };
+        let (has_changed, entry) = write.apply(&session, is_durable).await?;
+        let flushed = async { if is_durable { save_regardless(&session).await } else { Ok(()) } };
         let acknowledged = async {
             let Some(requested) = acks else { return Ok(None) };
             let start = move |engine: &mut Engine<Store>, now: Instant| engine.request_acks(requested, now);

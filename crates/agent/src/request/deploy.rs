@@ -6,7 +6,7 @@ mod shortlist;
 
 pub use transfer::ChunkedArchive;
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready, save};
 use super::start_rollout::{
     DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
 };
@@ -61,6 +61,18 @@ impl Request for Deploy {
 
     async fn run<S: Session>(self, session: S) -> Result<DeployStart, RolloutError> {
         require_ready(&session).await?;
+        if self.body.dry_run {
+            return self.start(session).await;
+        }
+        require_disk(&session).await?;
+        let start = self.start(session.clone()).await?;
+        save(&session).await?;
+        Ok(start)
+    }
+}
+
+impl Deploy {
+    async fn start(self, session: impl Session) -> Result<DeployStart, RolloutError> {
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
         let mut deployment = Deployment::parse(self, created_us, session.token_name())?;
         let key = deployment.key.clone();

@@ -1,6 +1,6 @@
 //! Announces a restore, and decides what happens to the nodes whose data is older than it.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready, save};
 use crate::error::Stopped;
 use crate::write::ChangeError;
 use rumormill_api::held::{Decision, HeldView};
@@ -21,16 +21,19 @@ impl Request for BeginRestore {
     async fn run<S: Session>(self, session: S) -> Result<bool, ChangeError> {
         // A node that has not received its cluster's data would find all of it old.
         require_ready(&session).await?;
-        call(&session, move |agent, now| {
+        require_disk(&session).await?;
+        let begun = call(&session, move |agent, now| {
             agent.require_member()?;
             if self.is_scoped {
                 return Ok(false);
             }
             // This node is not part of a rolling update.
             agent.advance_startup(now);
-            Ok(agent.guard.begin_restore(&mut agent.engine, now))
-        })
-        .await?
+            Ok::<_, ChangeError>(agent.guard.begin_restore(&mut agent.engine, now))
+        });
+        let has_begun_epoch = begun.await??;
+        save(&session).await?;
+        Ok(has_begun_epoch)
     }
 }
 
@@ -72,14 +75,17 @@ impl Request for DecideHeld {
             return Err(DecideError::Held(peer));
         }
         require_ready(&session).await?;
-        call(&session, move |agent, now| {
+        require_disk(&session).await?;
+        let decided = call(&session, move |agent, now| {
             agent.require_member()?;
             if !agent.guard.decide(self.decision, &mut agent.engine, now) {
                 return Err(DecideError::NotRestored);
             }
             Ok(agent.held_view())
-        })
-        .await?
+        });
+        let view = decided.await??;
+        save(&session).await?;
+        Ok(view)
     }
 }
 
@@ -92,14 +98,17 @@ impl Request for DismissHold {
     type Error = DecideError;
 
     async fn run<S: Session>(self, session: S) -> Result<HeldView, DecideError> {
-        call(&session, |agent, now| {
+        require_disk(&session).await?;
+        let dismissed = call(&session, |agent, now| {
             agent.require_member()?;
             if !agent.guard.dismiss(&mut agent.engine, now) {
                 return Err(DecideError::NotHeld);
             }
             agent.update_hold_incidents(now);
             Ok(agent.held_view())
-        })
-        .await?
+        });
+        let view = dismissed.await??;
+        save(&session).await?;
+        Ok(view)
     }
 }

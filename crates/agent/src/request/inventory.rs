@@ -1,7 +1,7 @@
 //! Adds the reports of consumers to the inventory, and removes them.
 
 use super::abort::confirm_writes;
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_ready, save};
 use crate::agent::Agent;
 use crate::deploy::admission::{Applicant, Position};
 use crate::deploy::dial_test::has_uplink;
@@ -114,14 +114,16 @@ impl Request for ForgetMachine {
 
     async fn run<S: Session>(self, session: S) -> Result<bool, ChangeError> {
         require_ready(&session).await?;
-        call(&session, move |agent, now| {
+        let forgotten = call(&session, move |agent, now| {
             agent.require_running()?;
             let was_member = registers::remove_machine(&self.node, Some(&self.key), &mut agent.engine, now);
             let leaf = LeafIdentity::admitted(&self.node, agent.engine.state());
             let was_leaf = leaf.is_some_and(|(leaf, _)| leaf.forget_key(&self.key, &mut agent.engine, now));
-            Ok(was_member || was_leaf)
-        })
-        .await?
+            Ok::<_, ChangeError>(was_member || was_leaf)
+        });
+        let had_reported = forgotten.await??;
+        save(&session).await?;
+        Ok(had_reported)
     }
 }
 

@@ -1,10 +1,10 @@
 //! Adds, changes, removes and restores leaves.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready, save_regardless};
 use super::start_rollout::{admit_plan, require_synced};
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
-use crate::error::{FlushError, Stopped};
+use crate::error::Stopped;
 use crate::leaf_hub::registers::known_hubs;
 use crate::leaf_hub::{Grant, InvalidGrant, LEAF_RECORDS_MAX, LeafIdentity};
 use crate::rebuild::NewerHub;
@@ -40,9 +40,6 @@ pub enum LeafError {
     NotSynced,
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// The change has taken effect.
-    #[error(transparent)]
-    Flush(#[from] FlushError),
 }
 
 impl From<Stopped> for LeafError {
@@ -66,8 +63,9 @@ impl Request for GrantLeaf {
 
     async fn run<S: Session>(self, session: S) -> Result<(), LeafError> {
         require_ready(&session).await?;
+        require_disk(&session).await?;
         call(&session, move |agent, now| self.write(agent, now)).await??;
-        save(&session).await
+        Ok(save_regardless(&session).await?)
     }
 }
 
@@ -124,7 +122,7 @@ impl Request for RemoveLeaf {
             }
             session.sleep(POLL_INTERVAL).await;
         };
-        save(&session).await?;
+        save_regardless(&session).await?;
         Ok(removal)
     }
 }
@@ -161,8 +159,11 @@ impl Request for RestoreLeaves {
 
     async fn run<S: Session>(self, session: S) -> Result<RestoredLeaves, LeafError> {
         require_ready(&session).await?;
+        if !self.is_dry_run {
+            require_disk(&session).await?;
+        }
         let restored = call(&session, move |agent, now| self.write(agent, now)).await??;
-        save(&session).await?;
+        save_regardless(&session).await?;
         Ok(restored)
     }
 }
@@ -228,11 +229,4 @@ fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent, now: Instant) -> Ve
         hubs.push(own.clone());
     }
     hubs
-}
-
-async fn save(session: &impl Session) -> Result<(), LeafError> {
-    match session.flush().await {
-        Ok(()) | Err(FlushError::NoDisk) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
 }

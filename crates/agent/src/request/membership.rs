@@ -1,6 +1,6 @@
 //! Changes this node's membership, and removes other members.
 
-use super::session::{Request, Session, call};
+use super::session::{Request, Session, call, save_regardless};
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
@@ -81,24 +81,29 @@ fn forget(node: &NodeId, agent: &mut Agent, now: Instant) -> Result<(), ForgetEr
     if was_listed || was_hub { Ok(()) } else { result }
 }
 
-/// Marks the node as synced if it is incomplete.
+/// Marks the node as synced if it is incomplete or waits for a seed.
 #[derive(Debug, Clone)]
 pub struct AcceptDataLoss;
 
 impl Request for AcceptDataLoss {
-    /// Whether the node was incomplete.
+    /// Whether the node lacked data.
     type Response = bool;
     type Error = Stopped;
 
     async fn run<S: Session>(self, session: S) -> Result<bool, Stopped> {
-        call(&session, accept_data_loss).await
+        let lacked_data = call(&session, accept_data_loss).await?;
+        if lacked_data {
+            // If this fails, the node merely waits again after a restart.
+            let _ = save_regardless(&session).await;
+        }
+        Ok(lacked_data)
     }
 }
 
 fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
-    let was_incomplete = agent.engine.accept_data_loss(now);
-    if was_incomplete {
+    let lacked_data = agent.engine.accept_data_loss(now);
+    if lacked_data {
         warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
     }
-    was_incomplete
+    lacked_data
 }

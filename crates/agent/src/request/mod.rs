@@ -38,7 +38,7 @@ pub use resume::{ResumeDeployment, ResumeStall};
 pub use revisions::RollBackBundle;
 pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
-pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, require_seed_contact};
+pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, save};
 pub use start_rollout::StartRollout;
 pub use upload::UploadChunks;
 pub use write_key::WriteKey;

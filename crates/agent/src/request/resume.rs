@@ -1,6 +1,6 @@
 //! Continues a deployment that `max_failures` has halted or stalled.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready, save};
 use crate::deploy::inventory::Inventory;
 use crate::deploy::resume::{ResumeError, Resumption};
 use crate::rollouts::RolloutError;
@@ -44,12 +44,14 @@ async fn resume(
 ) -> Result<(), RolloutError> {
     let key = parse_client_key(key)?;
     require_ready(&session).await?;
+    require_disk(&session).await?;
     call(&session, move |agent, now| {
         agent.require_member()?;
         let resumption = plan(&agent.inventory(), &key)
             .map_err(|error| RolloutError::Refused(format!("cannot resume '{key}': {error}")))?;
         resumption.apply(&key, &mut agent.engine, now);
-        Ok(())
+        Ok::<_, RolloutError>(())
     })
-    .await?
+    .await??;
+    Ok(save(&session).await?)
 }

@@ -1,7 +1,7 @@
 //! Rolls back a bundle by one step, or to a revision.
 
 use super::abort;
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_ready, save};
 use crate::agent::Agent;
 use crate::convert::format_hash;
 use crate::history::HistoryError;
@@ -35,6 +35,7 @@ impl Request for RollBackBundle {
         let mut view = step.await??;
         if view.applied {
             view.aborted = abort::confirm_aborts(view.aborted.rollouts, &session).await?;
+            save(&session).await.map_err(HistoryError::from)?;
         }
         Ok(view)
     }

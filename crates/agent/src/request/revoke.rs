@@ -1,7 +1,7 @@
 //! Revokes an access token. A revocation is a reserved key in the store, so it is replicated like any other write.
 
 use super::abort;
-use super::session::{Request, Session, call, require_seed_contact};
+use super::session::{Request, Session, call, save_regardless};
 use crate::reserved::Family;
 use crate::tokens::{TOKEN_LIFETIME_MAX, TokenId};
 use crate::write::{Change, ChangeError};
@@ -26,7 +26,6 @@ impl Request for Revoke {
         let change = Change::Set { value: true.into(), ttl: Some(TOKEN_LIFETIME_MAX) }.try_into()?;
         let starter = Starter::Token(token.to_string());
         let author = session.token_name();
-        require_seed_contact(&session).await?;
         // One call revokes and aborts. Otherwise the protocol could close a rollout before this call has listed it.
         let revoked = call(&session, move |agent, now| {
             let running = rollout::running(agent.engine.state(), "");
@@ -44,6 +43,8 @@ impl Request for Revoke {
         if confirms_aborts {
             report.aborted = abort::confirm_aborts(report.aborted.rollouts, &session).await?;
         }
+        // Otherwise the token could become valid again after a power failure.
+        save_regardless(&session).await?;
         Ok(report)
     }
 }

@@ -1,7 +1,7 @@
 //! Rolls back keys. A rollback plans its writes, aborts the rollouts of its keys, and then makes the writes.
 
 use super::abort;
-use super::session::{ENTRIES_PER_CALL, Request, Session, call, require_ready};
+use super::session::{ENTRIES_PER_CALL, Request, Session, call, require_ready, save};
 use crate::agent::Agent;
 use crate::history::HistoryError;
 use crate::history::plan::{RollbackPlan, RollbackStep};
@@ -127,6 +127,7 @@ async fn execute_rollback(
         }
         let mut view = plan.view(true);
         view.aborted = Some(abort::confirm_aborts(plan.rollouts, &shared).await?);
+        save(&shared).await?;
         Ok(view)
     });
     finished.await?

@@ -32,11 +32,11 @@ pub trait Session: Clone + Send + Sync + 'static {
     /// Returns the name of the access token to which the client's writes are attributed.
     fn token_name(&self) -> Option<Arc<str>>;
 
-    /// Returns `true` if the node must reach a seed before it accepts writes.
-    fn requires_seed(&self) -> bool;
-
     /// Returns `true` if the node has a data directory.
     fn has_disk(&self) -> bool;
+
+    /// Returns `true` if the node has a data directory, and its writes wait for it by default.
+    fn is_durable(&self) -> bool;
 
     /// Fails if the node's configuration manages the instance with this ID.
     fn check_unreserved(&self, instance_id: &str) -> Result<(), InstanceError>;
@@ -54,8 +54,8 @@ pub trait Session: Clone + Send + Sync + 'static {
 
     fn sleep(&self, duration: Duration) -> impl Future<Output = ()> + Send;
 
-    /// Waits until the node has been ready. Returns `false` after `limit`.
-    fn wait_until_ready(&self, limit: Duration) -> impl Future<Output = Result<bool, Stopped>> + Send;
+    /// Waits until the node [has its data](Agent::has_data). Returns `false` after `limit`.
+    fn wait_for_data(&self, limit: Duration) -> impl Future<Output = Result<bool, Stopped>> + Send;
 
     /// Starts a wait for acknowledgements with `start`, and returns their number when the engine ends it.
     fn wait_for_acks(
@@ -86,26 +86,39 @@ where
     result.await
 }
 
-/// Waits briefly for the end of the first sync.
+/// Waits briefly until the node lacks no data.
 ///
 /// # Errors
 /// Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
 pub async fn require_ready(session: &impl Session) -> Result<(), ChangeError> {
-    if session.wait_until_ready(WAIT_MAX).await? {
+    if session.wait_for_data(WAIT_MAX).await? {
         return Ok(());
     }
     let sync = call(session, |agent, now| agent.sync_view(now)).await?;
     Err(NotReady { sync: Box::new(sync) }.into())
 }
 
-/// Waits until a node that requires a seed is ready. After a restart, an earlier write would count as data of the
-/// node's own, and end the wait for a seed.
-///
-/// # Errors
-/// Fails like [`require_ready`].
-pub async fn require_seed_contact(session: &impl Session) -> Result<(), ChangeError> {
-    if session.requires_seed() {
-        require_ready(session).await?;
+/// Fails if the request's writes would have to be saved, and the disk is failing. Requests that an emergency needs omit this.
+pub(super) async fn require_disk(session: &impl Session) -> Result<(), ChangeError> {
+    if session.is_durable() {
+        call(session, |agent, _| agent.require_working_disk()).await??;
     }
     Ok(())
+}
+
+/// Waits until the request's writes are on disk, unless the session is not durable.
+///
+/// # Errors
+/// Fails with [`ChangeError::NotSaved`].
+pub async fn save(session: &impl Session) -> Result<(), ChangeError> {
+    if session.is_durable() { save_regardless(session).await } else { Ok(()) }
+}
+
+/// Like [`save`], on every node that has a data directory.
+pub(super) async fn save_regardless(session: &impl Session) -> Result<(), ChangeError> {
+    match session.flush().await {
+        Ok(()) | Err(FlushError::NoDisk) => Ok(()),
+        Err(FlushError::Refused(reason)) => Err(ChangeError::NotSaved { reason }),
+        Err(FlushError::Stopped(stopped)) => Err(ChangeError::NotSaved { reason: stopped.to_string() }),
+    }
 }

@@ -1,6 +1,6 @@
 //! Starts a rollout: validates the request, selects the participants, surveys them, and writes the plan.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready, save};
 use crate::agent::Agent;
 use crate::capacity::{ExceededLimit, Growth};
 use crate::chunks::require_chunks;
@@ -87,7 +87,10 @@ impl Request for StartRollout {
         if !body.dry_run && !obstacles.is_empty() {
             return Err(RolloutError::Obstacles(obstacles));
         }
-        call(&session, move |agent, now| {
+        if !body.dry_run {
+            require_disk(&session).await?;
+        }
+        let start = call(&session, move |agent, now| {
             let (plan, writes) = request.plan(agent, now)?;
             if plan_hash(&plan) != hash {
                 return Err(RolloutError::PlanChanged);
@@ -107,8 +110,12 @@ impl Request for StartRollout {
             info!(target: "rumormill_node::rollouts::start", node = %agent.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
             response.started = true;
             Ok(response)
-        })
-        .await?
+        });
+        let start = start.await??;
+        if start.started {
+            save(&session).await?;
+        }
+        Ok(start)
     }
 }
 

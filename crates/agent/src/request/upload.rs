@@ -1,6 +1,6 @@
 //! Stores the chunks of a large bundle.
 
-use super::session::{Request, Session, call, require_ready};
+use super::session::{Request, Session, call, require_disk, require_ready};
 use super::start_rollout::{admit_plan, invalid_request, require_synced};
 use crate::agent::Agent;
 use crate::chunks::{
@@ -26,6 +26,8 @@ impl Request for UploadChunks {
 
     async fn run<S: Session>(self, session: S) -> Result<Vec<ChunkHash>, RolloutError> {
         require_ready(&session).await?;
+        // The deployment that follows waits until the chunks are saved.
+        require_disk(&session).await?;
         call(&session, move |agent, now| self.store(agent, now)).await?
     }
 }

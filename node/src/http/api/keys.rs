@@ -11,6 +11,7 @@ use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
 use crate::http::routes::{Routes, endpoint};
 use crate::read::{KeyScan, ScopedReader};
+use crate::runtime::disk::FlushError;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::{ChangeError, Condition};
 use axum::Json;
@@ -38,28 +39,25 @@ pub const PAGE_MAX: u32 = 10_000;
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .api_route(endpoint!(keys), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
-        .api_route(endpoint!(key), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(endpoint!(keys), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+        .api_route(endpoint!(key), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Key))
         .api_route(
             endpoint!(set_key),
-            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Revocations),
         )
         .api_route(
             endpoint!(delete_key),
             RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready),
         )
-        .api_route(
-            endpoint!(counter),
-            RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed),
-        )
+        .api_route(endpoint!(counter), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Key))
         .api_route(
             endpoint!(increment),
-            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Revocations),
         )
-        .api_route(endpoint!(set), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(endpoint!(set), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Key))
         .api_route(
             endpoint!(change_set),
-            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Revocations),
         )
         .api_route(
             endpoint!(seen),
@@ -88,10 +86,8 @@ struct KeysQuery {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct WriteQuery {
-    /// Respond only after this node has stored the write on disk.
-    #[serde(default)]
-    #[param(required = false)]
-    durable: bool,
+    /// Whether to respond only after this node has stored the write on disk. That is the default on a node with a data directory.
+    durable: Option<bool>,
     /// Respond only after this many other nodes have acknowledged the write, or with 202 after 2 s. The
     /// `rumormill-acks` header gives the number of acknowledgements. The write takes effect in either case.
     #[param(minimum = 1, maximum = 16)]
@@ -143,15 +139,12 @@ async fn write_and_wait(
 ) -> Result<Confirmed, Failure> {
     let write = WriteKey { key: key.to_owned(), change, condition };
     let request = ConfirmedWrite { write, is_durable: durable, acks };
-    let result =
-        if durable { node.request_tracking_batch(request).await } else { node.request(request).await };
-    result.map_err(|error| match error {
+    node.request(request).await.map_err(|error| match error {
         ConfirmError::InvalidAcks => {
             problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", error.to_string())
         }
         ConfirmError::Change(error) => error.into(),
-        ConfirmError::Flush(error) => error.into(),
-        ConfirmError::Stopped(error) => error.into(),
+        ConfirmError::NoDisk => FlushError::NoDisk.into(),
     })
 }
 

@@ -142,7 +142,6 @@ impl From<LeafError> for Failure {
     fn from(error: LeafError) -> Self {
         let (status, kind, title) = match error {
             LeafError::Change(error) => return error.into(),
-            LeafError::Flush(error) => return error.into(),
             LeafError::Invalid(_) | LeafError::InvalidRecords => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body")
             }

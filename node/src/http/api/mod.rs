@@ -75,7 +75,7 @@ pub(super) fn routes() -> Routes {
         )
         .api_route(
             endpoint!(forget),
-            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .api_route(
             endpoint!(leave_member),
@@ -113,7 +113,7 @@ pub(super) fn routes() -> Routes {
         .api_route(endpoint!(make_code), key_holders)
         .api_route(
             endpoint!(revoke),
-            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
 }
 
@@ -256,10 +256,6 @@ async fn revoke(
         extension.rollouts = Some(node.revoke_and_report(&token).await?);
     } else {
         node.revoke(&token).await?;
-    }
-    // Without a flush, the token could become valid again after a power failure.
-    if node.disk().is_ok() {
-        node.flush().await?;
     }
     Ok(Json(Extended::new(RevokeBody { token: token.to_string() }, extension)))
 }

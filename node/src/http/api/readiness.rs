@@ -7,12 +7,13 @@ use crate::http::auth::authorization::Permissions;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, not_ready, problem};
 use crate::http::routes::{Routes, endpoint};
-use crate::read::hide_entry_counts;
+use crate::read::hide_sync_details;
 use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::{Extension, Json};
 use rumormill_agent::NotComplete;
+use rumormill_agent::request::AcceptDataLoss;
 use rumormill_api::{Role, SyncView};
 use rumormill_core::engine::SyncState;
 
@@ -34,10 +35,12 @@ pub(in crate::http) async fn readyz(
         .call_agent(|agent, now| (agent.check_ready(), agent.check_complete(now), agent.sync_view(now)))
         .await?;
     if !permissions.can_see_store_size() {
-        hide_entry_counts(&mut sync);
+        hide_sync_details(&mut sync);
     }
     let detail = match ready {
-        Err(_) if !sync.ready && sync.state == SyncState::Syncing => format!("the node is {sync}"),
+        Err(_) if sync.awaits_seed || (!sync.ready && sync.state == SyncState::Syncing) => {
+            format!("the node is {sync}")
+        }
         Err(reason) => reason.to_owned(),
         Ok(()) => match complete {
             Err(NotComplete::LacksData) if wants_complete => format!("the node is {sync}"),
@@ -48,17 +51,15 @@ pub(in crate::http) async fn readyz(
     Err(not_ready(detail, Box::new(sync)))
 }
 
-/// Marks an incomplete node as synced, although data is missing.
+/// Marks a node as synced that is incomplete or waits for a seed.
 ///
-/// Use this only if every node that had the missing data is permanently lost. It affects this node only.
+/// Use this only for a new cluster, or if every node that had the missing data is permanently lost. It affects this node only.
 #[utoipa::path(post, path = "/sync/accept-loss", tag = "cluster", responses(
     (status = 200, description = "The node is synced", body = SyncView),
     (status = 409, description = "The node is still starting or syncing"),
 ))]
 async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
-    if node.has_been_ready() {
-        node.accept_data_loss().await?;
-    }
+    node.request(AcceptDataLoss).await?;
     let sync = node.call_agent(|agent, now| agent.sync_view(now)).await?;
     if sync.state != SyncState::Synced {
         let detail =

@@ -33,7 +33,7 @@ pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .api_route(
             endpoint!(services),
-            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
         )
         .api_route(
             endpoint!(publish),
@@ -63,10 +63,6 @@ async fn services(
     QueryString(pairs): QueryString<Vec<(String, String)>>,
 ) -> Result<Response, Failure> {
     let query = ServiceQuery::parse(pairs)?;
-    if !query.selects_all() {
-        // A node that is still syncing would report a service as absent.
-        node.require_ready().await?;
-    }
     let warning = query
         .unknown_parameter
         .as_ref()

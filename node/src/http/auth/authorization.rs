@@ -245,6 +245,12 @@ impl FromRequestParts<NodeHandle> for AttributedHandle {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {
-        Ok(Self(node.with_author(parts.extensions.get().and_then(Permissions::token_name))))
+        let node = node.with_author(parts.extensions.get().and_then(Permissions::token_name));
+        Ok(Self(node.accepting_partial_data(accepts_partial_data(parts))))
     }
+}
+
+/// Returns `true` if the client wants a response even from a node that lacks data.
+pub(super) fn accepts_partial_data(request: &Parts) -> bool {
+    request.headers.get(rumormill_api::PARTIAL_DATA_HEADER).is_some_and(|value| value == "true")
 }

@@ -3,12 +3,12 @@
 
 use super::access::{self, AccessRules, ClientKind};
 use super::authentication::{AdmittedClient, Authenticator};
-use super::authorization::{AffectedKeys, Permissions};
+use super::authorization::{AffectedKeys, Permissions, accepts_partial_data};
 use super::refusal::Refusal;
 use crate::handle::NodeHandle;
 use crate::http::policy::AllowedClients;
 use crate::http::problem::Failure;
-use crate::read::hide_entry_counts;
+use crate::read::hide_sync_details;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
@@ -55,7 +55,7 @@ impl AccessGuard<'_> {
             return Ok(AccessDecision { client, denial: None });
         }
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
-        let syncing_node = self.node.filter(|node| !node.has_been_ready());
+        let syncing_node = self.node.filter(|node| !node.has_data());
         let mut caller = self.authenticate(request).await?;
         if let Some(node) = self.node
             && self.authenticator.is_first_ignored_token(request)
@@ -67,14 +67,10 @@ impl AccessGuard<'_> {
         }
         // A token that was just issued for a login code cannot have been revoked.
         let may_be_revoked = caller.permissions.token.is_some() && !caller.permissions.is_token_new;
-        let must_wait = match sync {
-            SyncRequirement::Nothing => false,
-            SyncRequirement::Revocations => may_be_revoked,
-            SyncRequirement::Seed => may_be_revoked || self.node.is_some_and(|node| node.0.requires_seed),
-            SyncRequirement::Ready => true,
-        };
         let mut obstacle = None;
-        if must_wait && let Some(node) = syncing_node {
+        if let Some(node) = syncing_node
+            && must_wait(node, request, reach, sync, may_be_revoked).await
+        {
             obstacle = node.require_ready().await.err().map(DenialReason::Unavailable);
             if may_be_revoked {
                 caller = self.authenticate(request).await?;
@@ -83,7 +79,7 @@ impl AccessGuard<'_> {
         if let Some(DenialReason::Unavailable(ChangeError::NotReady(error))) = &mut obstacle
             && !caller.permissions.can_see_store_size()
         {
-            hide_entry_counts(&mut error.sync);
+            hide_sync_details(&mut error.sync);
         }
         if let (None, Some(node), AffectedKeys::Key(key)) = (&obstacle, self.node, reach) {
             obstacle =
@@ -98,5 +94,23 @@ impl AccessGuard<'_> {
             None => Vec::new(),
         };
         self.authenticator.admit(self.access, request, addresses).await
+    }
+}
+
+/// Returns `true` if a request must wait for the closed gate of `node`.
+async fn must_wait(
+    node: &NodeHandle,
+    request: &Parts,
+    reach: AffectedKeys<'_>,
+    sync: SyncRequirement,
+    may_be_revoked: bool,
+) -> bool {
+    match (sync, reach) {
+        (SyncRequirement::Nothing, _) => false,
+        _ if may_be_revoked => true,
+        (SyncRequirement::Revocations, _) => false,
+        _ if accepts_partial_data(request) => false,
+        (SyncRequirement::Key, AffectedKeys::Key(key)) => !matches!(node.entry_view(key).await, Ok(Some(_))),
+        (SyncRequirement::Key | SyncRequirement::Ready, _) => true,
     }
 }

@@ -35,7 +35,7 @@ fn write_until_node_exits(url: &str, round: u32, acknowledged: &Mutex<Acknowledg
     let runtime = super::runtime();
     let client = client(url).reusing_connections();
     let send = |method, path: &str, body: Value| {
-        runtime.block_on(client.send::<Value>(method, &format!("{path}?durable=true"), Some(&body))).is_ok()
+        runtime.block_on(client.send::<Value>(method, path, Some(&body))).is_ok()
     };
     for number in 0.. {
         let key = format!("{round}/{}/{number}", url.rsplit(':').next().expect("a port"));

@@ -90,7 +90,12 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
     let probe = request(&node, "GET", "/readyz", &[], "").await;
     check_problem(&probe, 503, "not-ready", &format!("of {} entries", KEYS + 3));
     assert_eq!(probe.json()["sync"]["state"], "syncing");
-    let requests: [(_, _, &[_], _); 7] = [
+    let requests: [(_, _, &[_], _); 12] = [
+        ("GET", "/api/v1/keys/k39", &[], ""),
+        ("GET", "/api/v1/counters/z-counter", &[], ""),
+        ("GET", "/api/v1/sets/z-set", &[], ""),
+        ("GET", "/api/v1/keys", &[], ""),
+        ("GET", "/api/v1/services", &[], ""),
         ("DELETE", "/api/v1/keys/z-counter", &[], ""),
         ("PUT", "/api/v1/keys/k39", &[("if-none-match", "*")], r#"{"value":1}"#),
         ("POST", "/api/v1/counters/z-counter", &[("if-none-match", "*")], r#"{"by":100}"#),
@@ -194,19 +199,35 @@ async fn restore_on_a_syncing_node_does_not_double_a_counter() {
 #[tokio::test(flavor = "multi_thread")]
 async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced() {
     let configure = |builder: NodeBuilder| builder.keys(keys()).sync_timeout(Duration::from_secs(1));
-    let StalledSync { source: _source, node, .. } = StalledSync::start(configure).await;
+    let StalledSync { source: _source, node, revoked, .. } = StalledSync::start(configure).await;
     support::until("the timeout", async || (state(&node).await == SyncState::Incomplete).then_some(())).await;
     assert_eq!(request(&node, "GET", "/readyz", &[], "").await.status, 200);
     check_problem(&request(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");
     let backup = write_file("forced", COUNTER_BACKUP);
     let url = node.url();
+    let commands: [&[&str]; 4] =
+        [&["get", "k39"], &["keys"], &["del", "k39"], &["get", "k00", "--token", &revoked]];
+    block_in_place(|| {
+        assert_eq!(succeeds(&["get", "k00", "--url", &url]).trim(), large_value());
+        // Each command waits for five seconds.
+        std::thread::scope(|scope| {
+            for command in commands {
+                let arguments = [command, &["--url", &url]].concat();
+                scope.spawn(move || fails(&arguments, 1, &["the node is incomplete", "accept-loss"]));
+            }
+        });
+    });
     block_in_place(|| {
         assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
         fails(&["backup", "--url", &url], 1, &["the node is incomplete", "--force"]);
         fails(&["restore", &backup, "--url", &url], 1, &["the node is incomplete", "--force"]);
         assert!((1..KEYS).contains(&succeeds(&["backup", "--force", "--url", &url]).lines().count()));
+        assert!(
+            succeeds(&["del", "--prefix", "k00", "--yes", "--force", "--url", &url]).starts_with("1 key")
+        );
+        succeeds(&["restore", &backup, "--force", "--dry-run", "--url", &url]);
+        assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
         assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 key written"));
-        assert_eq!(succeeds(&["accept-loss", "--url", &url]), "the node is synced\n");
     });
     assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
 }
@@ -279,9 +300,11 @@ fn rolling_update_with_stalled_syncs_loses_nothing() {
 }
 
 #[test]
-fn empty_node_that_has_reached_no_seed_is_not_complete() {
+fn empty_node_that_does_not_require_its_seed_is_ready_but_not_complete() {
     let seed_address = super::free_ports(1);
-    let node = Process::start("b", "127.0.0.1:0", &["--join", &format!("http://{seed_address}")]);
+    let mut command = rumormill(&[]);
+    command.env("RUMORMILL_REQUIRE_SEED", "false");
+    let node = Process::start_by(command, "b", "127.0.0.1:0", &["--join", &seed_address]);
     let probe = |path| code(&node.url, "GET", path, "");
     until("readiness", || (probe("/readyz") == Some(200)).then_some(()));
     assert_eq!(probe("/readyz?complete"), Some(503));

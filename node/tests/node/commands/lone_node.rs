@@ -1,31 +1,86 @@
 use super::fixture::Fixture;
-use super::{Process, data_directory, free_ports, until};
+use super::{Process, data_directory, free_ports, probe, until};
 
 const DEFAULTS: &str = "{\"key\":\"mode\",\"kind\":\"register\",\"value\":\"default\"}\n";
 
 /// Starts an empty node whose seeds are, as in the guide, itself and another node. Returns it with the address of that other node.
-fn start_before_its_peer(name: &str) -> (Fixture, String) {
+fn start_before_its_peer(name: &str, settings: &str) -> (Fixture, String) {
     let mut fixture = Fixture::new(name, "");
     let peer_address = free_ports(1);
-    fixture.write("node.yaml", &format!("join: {}, {peer_address}", fixture.node.listen()));
-    restart_until_ready(&mut fixture);
+    let seeds = format!("{}, {peer_address}", fixture.node.listen());
+    let directory = data_directory(name);
+    fixture.write("node.yaml", &format!("join: {seeds}\ndata_dir: {}\n{settings}", directory.display()));
+    fixture.restart_node();
     fixture.write("defaults.jsonl", DEFAULTS);
     (fixture, peer_address)
 }
 
-fn restart_until_ready(fixture: &mut Fixture) {
-    fixture.restart_node();
+fn wait_until_ready(fixture: &Fixture) {
     until("readiness", || (fixture.node.request(&["status"])["sync"]["ready"] == true).then_some(()));
 }
 
 #[test]
-fn node_that_is_one_of_its_seeds_keeps_a_larger_backup_and_warns_of_an_import() {
-    let (fixture, peer_address) = start_before_its_peer("lone-seeded");
+fn node_whose_seed_is_down_reports_nothing_as_absent() {
+    let (mut fixture, peer_address) = start_before_its_peer("lone-waiting", "");
+    fixture.run("rumormill set own 1");
+    fixture.restart_node();
+    fixture.write("users.j2", r#"{{ keys("users/") | length }}"#);
+    fixture.write("users", "previous");
+    let _render = fixture.spawn("exec rumormill render users.j2 users");
+
+    // The second round outlasts the ten seconds after which a node with data gives up on its seeds.
+    for commands in
+        [["get users/ann", "keys", "service list"], ["restore defaults.jsonl", "backup", "del own"]]
+    {
+        std::thread::scope(|scope| {
+            for command in commands {
+                let script = format!("rumormill {command}");
+                let fixture = &fixture;
+                let seed = &peer_address;
+                scope.spawn(move || fixture.fails(&script, 1, seed));
+            }
+        });
+    }
+    assert_eq!(fixture.run("rumormill get own"), "1\n");
+    assert!(fixture.run("rumormill status").contains(&format!("is waiting for ws://{peer_address}")));
+    assert!(probe(&fixture.node, "/readyz").starts_with("HTTP/1.1 503"));
+    fixture.node.logged("has never synchronised").expect("the wait is logged");
+    assert_eq!(fixture.read("users"), "previous");
+
+    let _peer = Process::start("peer", &peer_address, &[]);
+    fixture.holds("users", "0");
+}
+
+#[test]
+fn accept_loss_and_a_forced_restore_end_the_wait_across_restarts() {
+    std::thread::scope(|scope| {
+        for (name, command) in
+            [("lone-accepted", "accept-loss"), ("lone-forced", "restore defaults.jsonl --force")]
+        {
+            scope.spawn(move || {
+                let (mut fixture, _) = start_before_its_peer(name, "");
+                fixture.run(&format!("rumormill {command}"));
+                fixture.fails("rumormill get missing", 1, "does not exist");
+                fixture.restart_node();
+                assert_eq!(fixture.node.request(&["status"])["sync"].get("awaits_seed"), None);
+                wait_until_ready(&fixture);
+            });
+        }
+    });
+}
+
+#[test]
+fn node_that_does_not_require_its_seed_keeps_a_larger_backup_and_warns_of_an_import() {
+    let (mut fixture, peer_address) = start_before_its_peer("lone-seeded", "require_seed: false");
+    wait_until_ready(&fixture);
     let import = "rumormill restore defaults.jsonl --import 2>&1";
     let printed = fixture.run(import);
     assert!(printed.starts_with("warning: the node is connected to none of its seeds"), "{printed}");
     assert!(fixture.run("rumormill restore defaults.jsonl --dry-run 2>&1").contains("begins a new cluster"));
 
+    // A restart does not turn the node's own writes into a cluster's data.
+    fixture.restart_node();
+    wait_until_ready(&fixture);
     let larger = format!("{DEFAULTS}{}", DEFAULTS.replace("mode", "other"));
     let backup = "rumormill backup --output all.jsonl";
     for (previous, reason) in
@@ -43,19 +98,6 @@ fn node_that_is_one_of_its_seeds_keeps_a_larger_backup_and_warns_of_an_import() 
     assert_eq!(fixture.run(import), "0 keys written; 1 existing key kept; 0 expired\n");
     fixture.write("all.jsonl", &larger);
     fixture.run(backup);
-}
-
-#[test]
-fn restart_does_not_let_a_lone_node_replace_a_larger_backup() {
-    let (mut fixture, peer_address) = start_before_its_peer("lone-restarted");
-    let directory = data_directory("lone-restarted");
-    let seeds = format!("{}, {peer_address}", fixture.node.listen());
-    fixture.write("node.yaml", &format!("join: {seeds}\ndata_dir: {}", directory.display()));
-    restart_until_ready(&mut fixture);
-    fixture.run("rumormill set own 1; rumormill leave");
-    restart_until_ready(&mut fixture);
-    fixture.write("all.jsonl", &format!("{DEFAULTS}{}", DEFAULTS.replace("mode", "other")));
-    fixture.fails("rumormill backup --output all.jsonl", 1, "has 2 keys instead of 1");
 }
 
 #[test]

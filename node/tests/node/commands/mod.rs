@@ -91,7 +91,7 @@ mod machine_kinds;
 mod recipes;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;
-/// Backups and imports on a node that has not met its cluster.
+/// A node that has not met its cluster.
 #[cfg(unix)]
 mod lone_node;
 /// The warnings about wrong addresses and ignored tokens.

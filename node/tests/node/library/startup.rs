@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 #[tokio::test(start_paused = true)]
 async fn first_instance_returns_its_keys_immediately_and_waits_for_a_condition() {
     let started = Instant::now();
-    let cluster = Cluster::builder().start_without_waiting(2);
+    let cluster = Cluster::builder().configure(|_, node| node.require_seed(false)).start_without_waiting(2);
     cluster.partition(&[0], &[1]);
     let node = cluster.node(0);
     node.set("own", 1).await.expect("set");
@@ -26,17 +26,26 @@ async fn first_instance_returns_its_keys_immediately_and_waits_for_a_condition()
 }
 
 #[tokio::test(start_paused = true)]
-async fn waits_end_fifteen_seconds_after_the_start() {
+async fn reads_wait_for_the_seed_without_a_limit_and_deletes_fail() {
     let started = Instant::now();
-    let cluster = Cluster::builder().configure(|_, node| node.require_seed(true)).start_without_waiting(1);
+    let cluster = Cluster::builder().start_without_waiting(2);
+    cluster.partition(&[0], &[1]);
     let node = cluster.node(0);
-    let (read, delete) = tokio::join!(node.get("pool"), node.delete("pool"));
-    assert_eq!(read, Ok(None));
+    node.set("own", 1).await.expect("set");
+    let delete = node.delete("pool").await;
     assert!(matches!(delete, Err(ChangeError::NotReady(_))), "{delete:?}");
-    assert_eq!(node.keys("").await, Ok(Vec::new()));
     assert_eq!(started.elapsed().as_secs(), 15);
     assert!(node.delete("pool").await.is_err());
     assert_eq!(started.elapsed().as_secs(), 20);
+
+    let limit = Duration::from_secs(300);
+    let (read, listing) = tokio::join!(timeout(limit, node.get("pool")), timeout(limit, node.keys("")));
+    assert!(read.is_err(), "{read:?}");
+    assert!(listing.is_err(), "{listing:?}");
+    assert_eq!(node.get("own").await, Ok(Some(json!(1))));
+
+    assert_eq!(node.accept_data_loss().await, Ok(true));
+    assert_eq!(node.get("pool").await, Ok(None));
 }
 
 #[tokio::test]
@@ -64,7 +73,8 @@ async fn rejected_key_is_an_error_unless_a_peer_has_accepted_it() {
             "{}: {result:?}",
             node.id()
         );
-        node.ready().await.expect("every node becomes ready");
+        let sync = node.extended_status().await.expect("the node runs").extension.sync.expect("a sync state");
+        assert_eq!(sync.ready, node.id().as_str() == "accepted", "{}", node.id());
     });
     futures_util::future::join_all(checks).await;
 }

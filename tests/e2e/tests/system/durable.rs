@@ -11,9 +11,9 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 static TOKEN: LazyLock<String> = LazyLock::new(|| succeeds(&["token", "--role", "write"]));
 
-/// Sends a request for a key with `durable=true`. Returns the response as an error unless it reports success.
+/// Sends a request for a key. Returns the response as an error unless it reports success.
 pub(crate) fn change(node: &Process, method: &str, key: &str, body: Option<&Value>) -> Result<(), Response> {
-    let path = format!("/api/v1/keys/{key}?durable=true");
+    let path = format!("/api/v1/keys/{key}");
     let body = body.map(Value::to_string).unwrap_or_default();
     let token = TOKEN.as_str();
     let started = Instant::now();

@@ -33,6 +33,18 @@ pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     );
     node.logged("failed to write to disk").expect("the failure is logged");
 
+    until("the node to reject writes", || {
+        write(1).is_err_and(|error| error.body.contains("disk-failing")).then_some(())
+    });
+    let run = |arguments: &[&str]| output(&[arguments, &["--url", &node.url]].concat());
+    let rejected = run(&["incr", "visits"]);
+    assert!(text(&rejected.stderr).contains("nothing was written"), "{rejected:?}");
+    assert!(text(&run(&["get", "visits"]).stderr).contains("does not exist"));
+    let token = text(&output(&["token", "--role", "read"]).stdout);
+    let revoked = run(&["revoke", token.trim()]);
+    assert!(text(&revoked.stderr).contains("is not on disk yet"), "{revoked:?}");
+    assert!(text(&run(&["keys", "--token", token.trim()]).stderr).contains("revoked"));
+
     std::fs::remove_file(filler).expect("the path exists");
     until("disk writes to succeed", || why(&node).is_none().then_some(()));
     write(writes + 1).expect("space was freed");
@@ -88,7 +100,9 @@ pub(crate) fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
     for (value_bytes, divisor) in [(50_000, 1), (20_000, 2)] {
         let keys = fill(&node, value_bytes);
         for key in 0..keys / divisor {
-            node.request(&["del", &key.to_string()]);
+            let deleted = output(&["del", &key.to_string(), "--url", &node.url]);
+            let is_unsaved = text(&deleted.stderr).contains("the write was applied");
+            assert_eq!(deleted.status.success(), !is_unsaved, "{deleted:?}");
         }
         until("a durable write", || write_durably(&node, "after", 10).then_some(()));
         assert!((0..3).all(|key| write_durably(&node, &key.to_string(), value_bytes)));

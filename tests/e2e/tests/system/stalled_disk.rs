@@ -75,11 +75,13 @@ pub(crate) fn stalled_disk_is_reported_and_no_request_waits_forever() {
     volume.fsfreeze("--freeze");
     let error = write_durably().expect_err("the disk has stalled").body;
     assert!(error.contains("the write was applied"), "{error}");
-    assert!(error.contains("the disk of the data directory has not responded"), "{error}");
+    assert!(error.contains("a commit has taken more than 5 s"), "{error}");
     let register = format!("http://{consul}/v1/agent/service/register");
     let response =
         curl(&["--header", &authorization, "--request", "PUT", "--data", r#"{"Name": "web"}"#, &register]);
-    assert!(response.contains("the disk of the data directory has not responded"), "{response}");
+    assert!(response.contains("a commit has taken more than 5 s"), "{response}");
+    let error = write_durably().expect_err("the disk is still stalled").body;
+    assert!(error.contains("nothing was written"), "{error}");
     node.logged("the disk has stalled").expect("the fault is logged");
     assert!(status().contains("[critical] The disk of a is failing"), "{}", status());
     assert!(get("/metrics").contains("rumormill_disk_stalled 1"));

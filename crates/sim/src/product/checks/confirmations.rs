@@ -2,9 +2,8 @@
 
 use crate::product::cluster::Cluster;
 use crate::product::support::node_id;
-use rumormill_agent::FlushError;
 use rumormill_agent::request::{ConfirmError, ConfirmedWrite, WriteKey};
-use rumormill_agent::write::{Condition, ValidatedChange};
+use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_core::store::{EntryKey, Key, Store};
 use rumormill_core::{Generation, State, Writer};
 use std::sync::mpsc;
@@ -28,36 +27,52 @@ impl Cluster {
         let (sender, receiver) = mpsc::channel();
         let (place_sender, place_receiver) = mpsc::channel::<Option<EntryKey>>();
         let own = writer.clone();
-        self.submit(node, ConfirmedWrite { write, is_durable, acks }, None, move |cluster, response| {
-            let confirmed = match response {
-                Ok(confirmed) => confirmed,
-                Err(ConfirmError::Flush(FlushError::Refused(_))) => {
-                    return assert!(cluster.hosts[node].has_had_disk_fault, "n{node} blames a healthy disk");
+        self.submit(
+            node,
+            ConfirmedWrite { write, is_durable: Some(is_durable), acks },
+            None,
+            move |cluster, response| {
+                let confirmed = match response {
+                    Ok(confirmed) => confirmed,
+                    Err(ConfirmError::Change(ChangeError::DiskFailing { .. })) => {
+                        assert!(cluster.hosts[node].has_had_disk_fault, "n{node} blames a healthy disk");
+                        return assert_eq!(
+                            cluster.store(node).place(&own, sequence),
+                            None,
+                            "n{node} applied a rejected write"
+                        );
+                    }
+                    Err(ConfirmError::Change(ChangeError::NotSaved { .. })) => {
+                        return assert!(
+                            cluster.hosts[node].has_had_disk_fault,
+                            "n{node} blames a healthy disk"
+                        );
+                    }
+                    Err(error) => panic!("n{node}: {error}"),
+                };
+                // A response without a wait precedes the lookup of the place.
+                let place = place_receiver.try_recv().ok().flatten();
+                let place = place.or_else(|| cluster.store(node).place(&own, sequence).cloned());
+                let Some(place) = place else { return };
+                if is_durable {
+                    let saved = cluster.saved_store(node);
+                    assert!(saved.has_seen(&own, sequence, &place), "n{node} has not saved a durable write");
                 }
-                Err(error) => panic!("n{node}: {error}"),
-            };
-            // A response without a wait precedes the lookup of the place.
-            let place = place_receiver.try_recv().ok().flatten();
-            let place = place.or_else(|| cluster.store(node).place(&own, sequence).cloned());
-            let Some(place) = place else { return };
-            if is_durable {
-                let saved = cluster.saved_store(node);
-                assert!(saved.has_seen(&own, sequence, &place), "n{node} has not saved a durable write");
-            }
-            let others = (0..cluster.hosts.len()).filter(|other| *other != node);
-            let may_have_write = |other: &usize| {
-                let has_stopped =
-                    !cluster.is_running(*other) || cluster.hosts[*other].start_count > start_counts[*other];
-                has_stopped || cluster.store(*other).has_seen(&own, sequence, &place)
-            };
-            let received = confirmed.acks.map_or(0, |acks| acks.received);
-            assert!(
-                others.filter(may_have_write).count() >= received as usize,
-                "n{node} reported {received} acks"
-            );
-            // The caller need not wait.
-            let _ = sender.send(is_durable);
-        });
+                let others = (0..cluster.hosts.len()).filter(|other| *other != node);
+                let may_have_write = |other: &usize| {
+                    let has_stopped = !cluster.is_running(*other)
+                        || cluster.hosts[*other].start_count > start_counts[*other];
+                    has_stopped || cluster.store(*other).has_seen(&own, sequence, &place)
+                };
+                let received = confirmed.acks.map_or(0, |acks| acks.received);
+                assert!(
+                    others.filter(may_have_write).count() >= received as usize,
+                    "n{node} reported {received} acks"
+                );
+                // The caller need not wait.
+                let _ = sender.send(is_durable);
+            },
+        );
         let _ = place_sender.send(self.store(node).place(&writer, sequence).cloned());
         receiver
     }

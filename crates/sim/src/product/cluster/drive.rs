@@ -147,7 +147,6 @@ impl Cluster {
         }
         let process = self.hosts[node].process.as_mut().expect("the node is running");
         let engine = process.agent.engine();
-        process.tasks.has_been_ready |= process.agent.has_data();
         if self.options.tracks_writes {
             self.truth.observe_writes(node, engine.state(), self.now);
         }

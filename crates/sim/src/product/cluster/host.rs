@@ -11,7 +11,7 @@ use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
-use rumormill_core::engine::{AckId, SyncState};
+use rumormill_core::engine::{AckId, SeedPolicy, SyncState};
 use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
@@ -105,7 +105,6 @@ pub(super) struct DriverTasks {
     pub(super) timer_at: Option<Instant>,
     /// The engine's times at which requests stop waiting.
     pub(super) wakeups: BTreeSet<Instant>,
-    pub(super) has_been_ready: bool,
     pub(super) finished_acks: Vec<(AckId, u32)>,
     pub(super) next_commit_at: Instant,
     pub(super) selector: BatchSelector,
@@ -186,8 +185,8 @@ impl Host {
         let create_engine = |store| new_engine(engine_config, store, options.seed ^ now.as_micros(), wall);
         let mut agent =
             Agent::new(recovered, agent_config, create_engine, wall).expect("a valid configuration");
-        agent.engine_mut(wall).set_require_seed(self.is_pod);
-        agent.engine_mut(wall).set_require_all_seeds(self.is_pod);
+        let seed_policy = if self.is_pod { SeedPolicy::Required } else { SeedPolicy::OtherSeeds };
+        agent.engine_mut(wall).set_seed_policy(seed_policy);
         agent.engine_mut(wall).rejoin(contacts, wall);
 
         let offset_us = self.wall_offset_us;

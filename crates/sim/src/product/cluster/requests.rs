@@ -28,7 +28,6 @@ impl Cluster {
         let mut session = SimSession::default();
         session.token_name = token_name.map(Into::into);
         session.has_disk = self.process(node).has_disk;
-        session.requires_seed = self.hosts[node].is_pod;
         let response = request.run(session.clone());
         let future = Box::pin(async move {
             let response = response.await;
@@ -65,7 +64,7 @@ impl Cluster {
     pub(crate) fn accepts_requests(&self, node: usize) -> bool {
         let Some(process) = &self.hosts[node].process else { return false };
         let engine = process.agent.engine();
-        process.tasks.has_been_ready && !engine.is_stopped() && engine.members().is_active(engine.id())
+        process.agent.has_data() && !engine.is_stopped() && engine.members().is_active(engine.id())
     }
 
     pub(crate) fn has_pending_requests(&self) -> bool {

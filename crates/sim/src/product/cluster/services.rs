@@ -195,7 +195,7 @@ impl Cluster {
     }
 
     fn poll_as_consumer(&mut self, node: usize) {
-        let is_ready = self.is_running(node) && self.process(node).tasks.has_been_ready;
+        let is_ready = self.is_running(node) && self.agent(node).has_data();
         let (machine, mut context) = self.machine(node);
         let consumer = &mut machine.consumers[0];
         let Some(request) = consumer.next_poll_request(context.now) else { return };

@@ -21,7 +21,6 @@ type Condition = Box<dyn FnMut(&mut Process, Instant) -> bool + Send>;
 pub(super) struct SimSession {
     pub(super) token_name: Option<Arc<str>>,
     pub(super) has_disk: bool,
-    pub(super) requires_seed: bool,
     conditions: Arc<Mutex<Vec<Condition>>>,
 }
 
@@ -76,8 +75,9 @@ impl Session for SimSession {
         self.token_name.clone()
     }
 
-    fn requires_seed(&self) -> bool {
-        self.requires_seed
+    fn is_durable(&self) -> bool {
+        // Writes that are lost with their node are the harder case. A `ConfirmedWrite` requests durability itself.
+        false
     }
 
     fn has_disk(&self) -> bool {
@@ -110,8 +110,8 @@ impl Session for SimSession {
         self.until_or_timeout(|_| None::<()>, duration).await;
     }
 
-    async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
-        Ok(self.until_or_timeout(|process| process.tasks.has_been_ready.then_some(()), limit).await.is_some())
+    async fn wait_for_data(&self, limit: Duration) -> Result<bool, Stopped> {
+        Ok(self.until_or_timeout(|process| process.agent.has_data().then_some(()), limit).await.is_some())
     }
 
     async fn wait_for_acks(

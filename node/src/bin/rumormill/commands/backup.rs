@@ -33,7 +33,7 @@ use std::sync::Arc;
 use tracing::warn;
 
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
-    let client = client(&args.target)?;
+    let client = client(&args.target)?.accepting_partial_data(args.allow_incomplete_store);
     let summary = match args.output.as_deref() {
         Some(path) if path != Path::new("-") => {
             let written = back_up_to_file(path, &client, args).await;
@@ -105,7 +105,7 @@ async fn export(
 
 /// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
 async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<ExtendedStatus> {
-    let status = wait_for_sync(client, "back up", args.allow_incomplete_store).await?;
+    let status = wait_for_sync(client, "back up", Some(args.allow_incomplete_store)).await?;
     ensure!(
         args.allow_incomplete_store || status.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \

@@ -9,6 +9,7 @@ use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
 use anyhow::bail;
 use futures_util::{StreamExt, stream};
+use hyper::StatusCode;
 use rumormill_agent::reserved::is_reserved;
 use rumormill_api::DeleteView;
 use rumormill_node::client::{Client, ClientError, key_path};
@@ -46,7 +47,7 @@ pub(super) async fn delete_prefix(
     force: bool,
     target: &TargetNode,
 ) -> anyhow::Result<()> {
-    let client = client(target)?;
+    let client = client(target)?.accepting_partial_data(force);
     let keys = list_keys(&client, prefix, force).await?;
     if !yes {
         confirm_deletion(&keys, prefix)?;
@@ -75,9 +76,15 @@ pub(super) async fn delete_keys(client: &Client, keys: &[String]) -> anyhow::Res
     let progress = Progress::start_counter("deleting", Some(keys.len()));
     let mut results = stream::iter(keys).map(|key| send_delete(&client, key)).buffer_unordered(CONCURRENCY);
     let mut deleted = 0;
+    let mut unsaved = None;
     while let Some(result) = results.next().await {
         match result {
             Ok(gone) => deleted += usize::from(gone.deleted),
+            // The remaining deletes may be what frees the disk.
+            Err(ClientError::Refused(problem)) if problem.status == StatusCode::INSUFFICIENT_STORAGE => {
+                deleted += 1;
+                unsaved = Some(problem.detail);
+            }
             // The other requests in progress may still take effect.
             Err(error) => bail!(
                 "{}; stopped after deleting {deleted} of {}; run the command again to resume",
@@ -86,6 +93,9 @@ pub(super) async fn delete_keys(client: &Client, keys: &[String]) -> anyhow::Res
             ),
         }
         progress.advance(1);
+    }
+    if let Some(detail) = unsaved {
+        bail!("{} deleted, but not saved: {detail}", count_with_noun(deleted as u64, "key"));
     }
     Ok(deleted)
 }
@@ -97,7 +107,7 @@ pub(super) async fn list_keys(client: &Client, prefix: &str, force: bool) -> any
         key: String,
     }
     if let Some(scope) =
-        scope_hiding_part_of_prefix(&wait_for_sync(client, "delete a prefix", force).await?, prefix)
+        scope_hiding_part_of_prefix(&wait_for_sync(client, "delete a prefix", Some(force)).await?, prefix)
     {
         warn!(target: "rumormill::del", ?scope, "keys outside the token's scope will not be deleted");
     }

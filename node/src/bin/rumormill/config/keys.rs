@@ -118,6 +118,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("leaf", AllowedValues::Path, None),
         node("require_seed", AllowedValues::Bool, None),
         node("require_all_seeds", AllowedValues::Bool, Some(false.into())),
+        node("durable", AllowedValues::Bool, Some(true.into())),
         node("tags", AllowedValues::Tags, Some(json!([]))),
         node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", AllowedValues::Services, Some(json!([]))),

@@ -99,7 +99,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     builder = builder
         .tunnel(settings.tunnel)
         .connector(connector(settings.proxy.clone(), settings.ca_file.as_deref())?);
-    builder = builder.require_all_seeds(settings.require_all_seeds);
+    builder = builder.require_all_seeds(settings.require_all_seeds).durable(settings.is_durable);
     if let Some(is_required) = settings.require_seed {
         builder = builder.require_seed(is_required);
     }

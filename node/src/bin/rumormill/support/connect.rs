@@ -160,31 +160,34 @@ pub(crate) async fn is_keyless(client: &Client) -> bool {
 
 /// Waits briefly until the node has a complete store, and returns its status.
 ///
-/// With `force`, a node that is ready but still missing data is accepted.
+/// `force` is the command's `--force`, if it has one. With it, a node that is missing data is accepted if it is ready, or if its seeds
+/// do not respond.
 pub(crate) async fn wait_for_sync(
     client: &Client,
     operation: &str,
-    force: bool,
+    force: Option<bool>,
 ) -> anyhow::Result<ExtendedStatus> {
     let started = Instant::now();
     loop {
         let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
+        let is_overdue = started.elapsed() >= READY_WAIT / 2;
         let reason = match &status.extension.sync {
             // A node that became ready alone is synced, although the data of its first peer is still on its way.
-            Some(sync)
-                if sync.awaits_cluster && has_live_peer(&status) && started.elapsed() < READY_WAIT / 2 =>
-            {
+            Some(sync) if sync.ready && sync.awaits_cluster && has_live_peer(&status) && !is_overdue => {
                 "the node is joining".to_owned()
             }
             Some(sync) if sync.state == SyncState::Synced => return Ok(status),
-            Some(sync) if sync.ready && force => {
+            Some(sync) if force == Some(true) && (sync.ready || (sync.awaits_seed && is_overdue)) => {
                 warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
                 return Ok(status);
             }
-            Some(sync) if sync.state == SyncState::Incomplete => bail!(
-                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
-                 --force to continue anyway (see also `rumormill accept-loss --help`)"
-            ),
+            Some(sync) if sync.state == SyncState::Incomplete || (sync.awaits_seed && is_overdue) => {
+                let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
+                bail!(
+                    "cannot {operation}: the node is {sync}, so data is missing; use another node with --url{option} (see also \
+                     `rumormill accept-loss --help`)"
+                )
+            }
             Some(sync) => format!("the node is {sync}"),
             // Versions before 0.2.0 report only readiness.
             None => match client.readiness().await.map_err(explain_client_error)? {

@@ -61,7 +61,7 @@ pub(super) async fn install(
 async fn wait_for_bundle(args: &SyncArgs) -> anyhow::Result<Bundle> {
     let SyncArgs { key, target, .. } = args;
     let client = client(target)?;
-    wait_for_sync(&client, "install the bundle", false).await?;
+    wait_for_sync(&client, "install the bundle", None).await?;
     let bundle = fetch_bundle(key, &client).await.map_err(explain_client_error)?;
     bundle.with_context(|| format!("the value of '{key}' is not a bundle in a known format"))
 }

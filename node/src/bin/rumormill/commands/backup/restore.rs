@@ -4,15 +4,18 @@ use super::restorer::Restorer;
 use super::source::Source;
 use crate::args::RestoreArgs;
 use crate::commands::delete;
-use crate::support::connect::{client, count_with_noun, has_live_peer, print_json, wait_for_sync};
+use crate::support::connect::{
+    Method, client, count_with_noun, explain_client_error, has_live_peer, print_json, wait_for_sync,
+};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
 use rumormill_agent::backup::{BackupKey, RestoreOptions, RestoreReport};
-use rumormill_api::ExtendedStatus;
 use rumormill_api::rollouts::AbortedRollouts;
+use rumormill_api::{ExtendedStatus, SyncView};
+use rumormill_node::SyncState;
 use rumormill_node::client::Client;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -32,11 +35,16 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
             key.first_line().kind
         );
     }
-    let client = client(&args.target)?;
+    let client = client(&args.target)?.accepting_partial_data(args.allow_incomplete_store);
     let progress = Progress::start_counter("restoring", Some(backup.key_count()));
-    let status = wait_for_sync(&client, "restore", args.allow_incomplete_store).await?;
+    let status = wait_for_sync(&client, "restore", Some(args.allow_incomplete_store)).await?;
     // Prompts and reports would otherwise share a line with the progress.
     drop(progress);
+    // Only --force gets here with such a node. A dry run changes nothing.
+    if status.extension.sync.as_ref().is_some_and(|sync| sync.state != SyncState::Synced) && !args.dry_run {
+        let accepted = client.send::<SyncView>(Method::POST, "sync/accept-loss", None::<&()>).await;
+        accepted.map_err(explain_client_error)?;
+    }
     let is_import = args.import || source.is_consul_export;
     let is_scoped = status.extension.scope.is_some();
     if is_scoped && !is_import {

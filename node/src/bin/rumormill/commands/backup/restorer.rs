@@ -130,6 +130,8 @@ impl RestoreTarget for Restorer<'_> {
         match error.downcast_ref() {
             Some(ClientError::Refused(problem)) => match problem.status {
                 412 => ErrorEffect::RetriesKey,
+                // Unlike a full store, a failing disk rejects every key.
+                507 if problem.kind != "/problems/full" => ErrorEffect::EndsRestore,
                 401 | 403 | 503 => ErrorEffect::EndsRestore,
                 _ => ErrorEffect::RefusesKey,
             },

@@ -17,9 +17,6 @@ use std::time::Duration;
 /// Difference between clocks from which a warning is shown. A slow handshake can cause a smaller one.
 const CLOCK_DIFFERENCE_MS_MAX: u64 = 5_000;
 
-/// Time after which only a node that requires a seed is still starting.
-const FIRST_CONTACT_MS_MAX: u64 = 11_000;
-
 pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct StatusWithDns {
@@ -57,10 +54,7 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("capacity", capacity),
         (
             "sync",
-            extension.sync.as_ref().map_or_else(
-                || "not reported by this version".to_owned(),
-                |sync| describe_sync(sync, status.uptime_ms),
-            ),
+            extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
         ),
         ("repair", describe_repair(store)),
         ("disk", describe_disk(status.disk.as_ref(), &extension)),
@@ -169,14 +163,12 @@ fn describe_disk(disk: Option<&DiskView>, extension: &StatusExtension) -> String
     }
 }
 
-fn describe_sync(sync: &SyncView, uptime_ms: u64) -> String {
+fn describe_sync(sync: &SyncView) -> String {
     match sync.state {
         SyncState::Incomplete => format!(
             "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
         ),
-        SyncState::Starting if uptime_ms > FIRST_CONTACT_MS_MAX => {
-            "starting; the node has no data, and waits for its seeds or for a second node".to_owned()
-        }
+        _ if let Some(remedy) = sync.remedy() => format!("{sync}; {remedy}"),
         _ if sync.may_lack_data => format!("{sync}; DATA MAY BE MISSING, do not restart other nodes"),
         _ if sync.no_seed_reached => format!("{sync}; no seed has responded"),
         _ => sync.to_string(),

@@ -16,8 +16,7 @@ pub(super) async fn run(args: &DeployDiffArgs) -> anyhow::Result<()> {
     let DeployDiffArgs { key, directory, packing, target } = args;
     let packed = directory::pack(directory, packing)?;
     let client = client(target)?;
-    // A node that is not ready would report the key as absent.
-    wait_for_sync(&client, "compare the files", true).await?;
+    wait_for_sync(&client, "compare the files", None).await?;
     let base = match deployed::fetch(key, &packed, &client).await? {
         Deployed::Absent => Files::default(),
         Deployed::Bundle(files) => files,

@@ -100,7 +100,7 @@ async fn write(
     for turn in 0_usize.. {
         let mut writer = writer.lock().await;
         let is_durable = writer.is_durable;
-        let query = if is_durable { "?durable=true" } else { "" };
+        let query = if is_durable { "" } else { "?durable=false" };
         let node = &nodes[(number * 7 + turn / 5) % nodes.len()];
         writer.attempts += 1;
         let value = writer.attempts;
