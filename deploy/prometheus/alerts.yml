@@ -110,7 +110,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot write to its data directory"
-          description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
+          description: "Recent changes are only in memory, and writes are rejected. `rumormill status` shows the error. Free disk space or delete keys."
 
       - alert: RumormillDiskStalled
         expr: rumormill_disk_stalled == 1

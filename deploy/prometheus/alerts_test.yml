@@ -115,7 +115,7 @@ tests:
           - exp_labels: { severity: critical, job: rumormill, instance: a }
             exp_annotations:
               summary: "a cannot write to its data directory"
-              description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
+              description: "Recent changes are only in memory, and writes are rejected. `rumormill status` shows the error. Free disk space or delete keys."
       - { alertname: RumormillDiskWritesFailing, eval_time: 15m, exp_alerts: [] }
 
   - name: one commit is slow, and then the disk stalls for ten minutes

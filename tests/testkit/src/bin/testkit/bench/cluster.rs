@@ -18,11 +18,11 @@ const HOST: &str = "127.0.0.1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum System {
-    /// Rumormill with default writes.
+    /// Rumormill with `?durable=false`.
     Plain,
-    /// Rumormill with default writes and `--history-bytes-max 0`.
+    /// Like `Plain`, with `--history-bytes-max 0`.
     WithoutHistory,
-    /// Rumormill with `?acks=1`.
+    /// Rumormill with `?durable=false&acks=1`.
     Acknowledged,
     /// Rumormill with `?durable=true&acks=1`.
     Durable,
@@ -246,9 +246,9 @@ impl Cluster {
         let value = new_value();
         let query = match self.system {
             System::Consul => return self.request("PUT", &format!("/v1/kv/{key}"), value),
-            System::Acknowledged => "?acks=1",
+            System::Acknowledged => "?durable=false&acks=1",
             System::Durable => "?durable=true&acks=1",
-            _ => "",
+            _ => "?durable=false",
         };
         self.request("PUT", &format!("/api/v1/keys/{key}{query}"), format!(r#"{{"value":"{value}"}}"#))
     }
