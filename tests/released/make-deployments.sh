@@ -4,14 +4,13 @@
 set -eu
 program=$(realpath "$1")
 folder=$(realpath "$2")
+scripts=$(dirname "$(realpath "$0")")
 # Inventory reports contain this path.
 work=/tmp/rumormill-release
 umask 022
 mkdir "$work"
 cd "$work"
-export XDG_CONFIG_HOME="$work/config"
-export RUMORMILL_URL=http://127.0.0.1:7790
-"$program" keygen >log
+. "$scripts/isolate.sh"
 "$program" run --listen 127.0.0.1:7790 --consul 127.0.0.1:7792 --data-dir data --config "$folder/node.yaml" 2>>log &
 processes=$!
 trap 'kill -KILL $processes; rm -r "$work"' EXIT

@@ -4,12 +4,11 @@
 set -eu
 program=$(realpath "$1")
 folder=$(realpath "$2")
+scripts=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 cd "$work"
-export XDG_CONFIG_HOME="$work/config"
-export RUMORMILL_URL=http://127.0.0.1:7790
+. "$scripts/isolate.sh"
 restored_url=http://127.0.0.1:7791
-"$program" keygen >log
 "$program" run --name keeper --listen 127.0.0.1:7790 --data-dir keeper 2>>log &
 processes=$!
 trap 'kill -KILL $processes; rm -r "$work"' EXIT

@@ -4,15 +4,14 @@
 set -eu
 program=$(realpath "$1")
 folder=$(realpath "$2")
+scripts=$(dirname "$(realpath "$0")")
 # Inventory reports contain this path.
 work=/tmp/rumormill-places
 umask 022
 mkdir "$work"
 cd "$work"
-export XDG_CONFIG_HOME="$work/config"
-export RUMORMILL_URL=http://127.0.0.1:7790
+. "$scripts/isolate.sh"
 leaf_url=http://127.0.0.1:7791
-"$program" keygen >log
 "$program" keygen --fleet-key-file fleet-key >>log
 # Each bundle has its own service, so that no trial waits for another.
 echo 'services:' >node.yaml

@@ -4,11 +4,10 @@
 set -eu
 program=$(realpath "$1")
 folder=$(realpath "$2")
+scripts=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 cd "$work"
-export XDG_CONFIG_HOME="$work/config"
-export RUMORMILL_URL=http://127.0.0.1:7790
-"$program" keygen >log
+. "$scripts/isolate.sh"
 "$program" run --listen 127.0.0.1:7790 --data-dir data --config "$folder/node.yaml" 2>>log &
 processes=$!
 trap 'kill -KILL $processes; rm -r "$work"' EXIT

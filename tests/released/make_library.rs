@@ -1,4 +1,4 @@
-//! Generates the fixtures that need a release's libraries. Run it after `make-fleet.sh`, as `README.md` describes.
+//! Generates the fixtures that need a release's libraries. Run it after the scripts, as `README.md` describes.
 //!
 //! It writes a database with rate counts and a shared value to the subdirectory `library`, and lists the contents of
 //! the [`DATABASES`]. It uses the ports 7790 and 7791.
@@ -6,7 +6,7 @@
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use rumormill_core::store::{Limits, Reading};
 use rumormill_core::{Generation, NodeId, Writer};
-use rumormill_disk::{Disk, Folder};
+use rumormill_disk::{Disk, LockedDirectory};
 use rumormill_node::Node;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -19,11 +19,12 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 const WINDOW: Duration = Duration::from_secs(24 * 3_600);
 
 /// The directory, the cluster name and the node name of each listed database.
-const DATABASES: [(&str, &str, &str); 4] = [
+const DATABASES: [(&str, &str, &str); 5] = [
     ("", "rumormill", "keeper"),
     ("library", "rumormill", "keeper"),
     ("fleet/hub", "rumormill", "keeper"),
     ("fleet/leaf", "(leaf)", "till"),
+    ("spare-places", "rumormill", "keeper"),
 ];
 
 #[tokio::main(flavor = "current_thread")]
@@ -41,8 +42,9 @@ async fn main() -> Result<()> {
 }
 
 async fn write_values(data: &Path) -> Result<()> {
-    let keeper = Node::builder().name("keeper").listen("127.0.0.1:7790").data_dir(data).start().await?;
-    let helper = Node::builder().name("helper").listen("127.0.0.1:7791").start().await?;
+    let builder = |name: &str, listen: &str| Node::builder().name(name).listen(listen).insecure();
+    let keeper = builder("keeper", "127.0.0.1:7790").data_dir(data).start().await?;
+    let helper = builder("helper", "127.0.0.1:7791").start().await?;
     // The nodes have not met yet, so the shared value gets two concurrent versions.
     for (node, element, requests) in [(&keeper, 1, 2), (&helper, 2, 3)] {
         node.shared("seen").update(|seen: &mut BTreeSet<u64>| seen.extend([element])).await?;
@@ -69,11 +71,11 @@ fn list_contents(directory: &Path, cluster: &str, node: &str, copy: &Path) -> Re
     let mut packed = GzDecoder::new(File::open(directory.join("state.redb.gz"))?);
     io::copy(&mut packed, &mut File::create(copy.join("state.redb"))?)?;
     let writer = Writer { node: NodeId::new(node)?, generation: Generation(1) };
-    let store = Disk::open(Folder::take(copy)?, cluster, writer, Limits::default())?.store;
+    let store = Disk::open(LockedDirectory::take(copy)?, cluster, writer, Limits::default())?.store;
 
     let mut contents = Vec::new();
     writeln!(contents, "epoch\t{}", str::from_utf8(store.annotation())?)?;
-    writeln!(contents, "tombstones\t{}", store.deletes())?;
+    writeln!(contents, "tombstones\t{}", store.tombstone_count())?;
     for entry in store.iter() {
         let (value, expires) = match entry.reading {
             Reading::Register { value, expires, .. } => (value.to_raw().to_string(), expires),

@@ -1,5 +1,5 @@
 //! Compatibility tests for data saved by a previous release. They check that the simulation link and the
-//! recording stored in `tests/released/` still open without losing data.
+//! recordings stored in `tests/released/` still open without losing data.
 
 use crate::lab::link::{self, Opened};
 use crate::worker::recording::file;
@@ -7,12 +7,24 @@ use crate::worker::recording::playback::Recording;
 use flate2::read::GzDecoder;
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::fs::File;
 use std::io::Read;
 
 /// A scenario file saved by the Lab in version 0.1.0. A comment in the file contains the link that reopens
 /// the simulation.
 const SCENARIO: &[u8] = include_bytes!("../../tests/released/0.1.0/scenario.yaml");
-const RECORDING: &[u8] = include_bytes!("../../tests/released/0.1.0/recording.jsonl.gz");
+
+/// The recording of each release, with its numbers of nodes and records.
+const RECORDINGS: [(&str, usize, usize); 8] = [
+    ("0.1.0", 5, 889),
+    ("0.1.1", 6, 327),
+    ("0.2.0", 6, 332),
+    ("0.3.0", 6, 332),
+    ("0.4.0", 6, 332),
+    ("0.5.0", 6, 332),
+    ("0.6.0", 6, 332),
+    ("0.7.0", 5, 980),
+];
 
 /// Asserts that the JSON form of `now` contains every field and value in `before`. `now` may have additional
 /// fields.
@@ -87,25 +99,37 @@ fn released_link_restores_setup_actions_and_time() {
 }
 
 #[test]
-fn released_recording_keeps_every_event() {
+fn released_recordings_keep_every_event() {
+    for (version, node_count, record_count) in RECORDINGS {
+        assert_recording_opens(version, node_count, record_count);
+    }
+}
+
+fn assert_recording_opens(version: &str, node_count: usize, record_count: usize) {
+    let path = format!("{}/../tests/released/{version}/recording.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+    let packed = File::open(path).expect("the recording exists");
     let mut text = String::new();
-    GzDecoder::new(RECORDING).read_to_string(&mut text).expect("failed to decompress the recording");
+    GzDecoder::new(packed).read_to_string(&mut text).expect("failed to decompress the recording");
     let read = file::read(text.as_bytes()).expect("failed to parse the recording");
     assert_eq!(
         (read.damaged, read.skipped_records, read.is_truncated),
         (0, 0, false),
-        "{:?}",
+        "{version}: {:?}",
         read.line_errors
     );
     let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("invalid JSON line"));
     assert_contains(&read.header, &lines.next().expect("missing header"));
     let lines: Vec<Value> = lines.collect();
-    assert!(lines.len() > 500);
-    assert!(read.records.len() == lines.len());
+    assert_eq!(lines.len(), record_count, "{version}");
+    assert_eq!(read.records.len(), record_count, "{version}");
     read.records.iter().zip(&lines).for_each(|(record, line)| assert_contains(record, line));
 
     let recording =
         Recording::open(1, "recording.jsonl".into(), text.as_bytes()).expect("failed to open the recording");
     let facts = recording.summary();
-    assert_eq!((facts.names.len(), facts.records, &facts.gaps), (5, lines.len() as u64, &Vec::new()));
+    assert_eq!(
+        (facts.names.len(), facts.records, &facts.gaps),
+        (node_count, record_count as u64, &Vec::new()),
+        "{version}"
+    );
 }

@@ -286,6 +286,11 @@ mod tests {
             include_str!("../../../tests/released/0.6.0/scoped-token"),
             1_799_056_121,
         );
+        assert_released_token(
+            include_str!("../../../tests/released/0.7.0/test-cluster-key"),
+            include_str!("../../../tests/released/0.7.0/scoped-token"),
+            1_799_167_588,
+        );
     }
 
     fn assert_released_token(key_file: &str, token: &str, created_s: u64) {

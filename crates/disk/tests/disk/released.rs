@@ -207,3 +207,28 @@ fn leaf_of_0_6_0_keeps_its_mirror() {
 fn library_node_of_0_6_0_keeps_its_rate_counts_and_shared_value() {
     assert_has_listed_contents("0.6.0/library", "rumormill", "keeper");
 }
+
+#[test]
+fn data_directory_of_0_7_0_contains_every_key() {
+    assert_has_listed_contents("0.7.0", "rumormill", "keeper");
+}
+
+#[test]
+fn hub_of_0_7_0_keeps_its_epoch_chunks_and_leaves() {
+    assert_has_listed_contents("0.7.0/fleet/hub", "rumormill", "keeper");
+}
+
+#[test]
+fn leaf_of_0_7_0_keeps_its_mirror() {
+    assert_has_listed_contents("0.7.0/fleet/leaf", "(leaf)", "till");
+}
+
+#[test]
+fn library_node_of_0_7_0_keeps_its_rate_counts_and_shared_value() {
+    assert_has_listed_contents("0.7.0/library", "rumormill", "keeper");
+}
+
+#[test]
+fn node_of_0_7_0_keeps_its_spare_places() {
+    assert_has_listed_contents("0.7.0/spare-places", "rumormill", "keeper");
+}

@@ -1,18 +1,19 @@
 //! Files written by released versions must remain usable: data directories, backups, configuration, templates, the state
 //! file of `watch`, the history, saved instances, and scenarios.
 
-use super::{empty_directory, folder};
+use super::{check_interface, empty_directory, folder};
 use crate::commands::{Process, Running, rumormill, succeeds, until, value};
 use crate::support::request;
 use flate2::read::GzDecoder;
 use rumormill_node::Node;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 7] = [
+pub(super) const RELEASES: [(&str, u64, u64); 8] = [
     ("0.1.0", 8, 1),
     ("0.1.1", 11, 0),
     ("0.2.0", 15, 1),
@@ -20,14 +21,15 @@ const RELEASES: [(&str, u64, u64); 7] = [
     ("0.4.0", 15, 1),
     ("0.5.0", 15, 0),
     ("0.6.0", 15, 1),
+    ("0.7.0", 15, 1),
 ];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
 #[cfg(unix)]
-const CONFIGURED: [&str; 6] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
+const CONFIGURED: [&str; 7] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
 
 /// The releases that have a history and saved instances.
-const WITH_HISTORY: [&str; 5] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
+const WITH_HISTORY: [&str; 6] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 pub(super) const PEER: &str = "http://127.0.0.1:7791";
@@ -206,9 +208,12 @@ fn watch_resumes_from_released_state_file() {
 }
 
 #[test]
-fn released_scenarios_run() {
+fn released_scenarios_give_the_same_traces() {
+    let mut traces = BTreeSet::new();
     for (version, ..) in RELEASES {
         let report = value(&["sim", "run", "--json", &fixture(&format!("{version}/scenario.yaml"))]);
-        assert!(report["trace_hash"].is_string(), "{version}: {report}");
+        let hash = report["trace_hash"].as_str().expect("a single run has a hash");
+        traces.insert(format!("{version}/scenario.yaml has the trace hash {hash}"));
     }
+    check_interface("traces.txt", &traces);
 }

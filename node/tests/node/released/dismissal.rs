@@ -5,7 +5,7 @@ use crate::commands::{Process, until};
 use serde_json::Value;
 
 /// The releases that have `held dismiss`.
-const RELEASES: [&str; 1] = ["0.6.0"];
+const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
 
 fn start_node(version: &str, name: &str, flags: &[&str]) -> Process {
     let data = data_directory(&format!("{version}/dismissal/{name}"), "dismissal");

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The releases that have leaves.
-const RELEASES: [&str; 2] = ["0.5.0", "0.6.0"];
+const RELEASES: [&str; 3] = ["0.5.0", "0.6.0", "0.7.0"];
 
 /// A copy of the released files for one test.
 struct Fleet {

@@ -9,8 +9,11 @@ use rumormill_node::{Node, RateDecision};
 use std::collections::BTreeSet;
 
 /// The directory of each release, and a time shortly after its requests, in microseconds since the Unix epoch.
-const RELEASES: [(&str, u64); 2] =
-    [("0.5.0/library", 1_798_859_000_000_000), ("0.6.0/library", 1_799_056_400_000_000)];
+const RELEASES: [(&str, u64); 3] = [
+    ("0.5.0/library", 1_798_859_000_000_000),
+    ("0.6.0/library", 1_799_056_400_000_000),
+    ("0.7.0/library", 1_799_168_000_000_000),
+];
 
 #[tokio::test]
 async fn shared_value_merges_both_versions_and_accepts_updates() {

@@ -21,6 +21,9 @@ mod library;
 mod places;
 /// The files of a machine that lost power during a rollout.
 mod rollouts;
+/// Deployments to an unhealthy machine.
+#[cfg(unix)]
+mod spare_places;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -42,7 +45,7 @@ fn empty_directory(name: &str) -> PathBuf {
 }
 
 /// Compares the current interface with the released one in the file `list`. A line of the form `ITEM: ...`
-/// describes a property of `ITEM`.
+/// describes a property of `ITEM`. The breaks must be exactly those that `breaks.txt` has for this list.
 ///
 /// If the environment variable `RELEASE` is set and the comparison passes, the file is replaced with the
 /// current interface.
@@ -51,18 +54,42 @@ fn check_interface(list: &str, interface: &BTreeSet<String>) {
     let file = folder().join(list);
     let released = std::fs::read_to_string(&file).expect("failed to read the list");
     let released: BTreeSet<&str> = released.lines().collect();
-    assert!(released.len() > 30, "{list} contains only {released:?}");
-    let is_gone = |line: &&&str| !line.ends_with(NEEDED) && !interface.contains(**line);
-    let gone: Vec<_> = released.iter().filter(is_gone).collect();
-    let is_new_need = |line: &&String| {
-        let of_old = line.split_once(": ").is_some_and(|(about, _)| released.contains(about));
-        line.ends_with(NEEDED) && of_old && !released.contains(line.as_str())
-    };
-    let new_needs: Vec<_> = interface.iter().filter(is_new_need).collect();
-    assert!(gone.is_empty(), "released items were removed or changed: {gone:#?}");
-    assert!(new_needs.is_empty(), "released items have new required inputs: {new_needs:#?}");
+    assert!(released.len() >= data::RELEASES.len(), "{list} contains only {released:?}");
+    let breaks = find_breaks(&released, interface);
+
+    let intended = std::fs::read_to_string(folder().join("breaks.txt")).expect("failed to read the breaks");
+    let scope = format!("{list}: ");
+    let intended: BTreeSet<&str> = intended.lines().filter_map(|line| line.strip_prefix(&scope)).collect();
+    let unintended: String = breaks.difference(&intended).map(|line| format!("\n{scope}{line}")).collect();
+    assert!(
+        unintended.is_empty(),
+        "undo these breaks, or add them to tests/released/breaks.txt:{unintended}"
+    );
+    let stale: String = intended.difference(&breaks).map(|line| format!("\n{scope}{line}")).collect();
+    assert!(
+        stale.is_empty(),
+        "these lines match no break; remove them from tests/released/breaks.txt:{stale}"
+    );
+
     if std::env::var_os("RELEASE").is_some() {
         let lines: String = interface.iter().map(|line| format!("{line}\n")).collect();
         std::fs::write(&file, lines).expect("failed to write the list");
     }
+}
+
+/// Returns the released lines that are missing from `interface`, and the new required inputs of released items.
+fn find_breaks<'a>(released: &BTreeSet<&'a str>, interface: &'a BTreeSet<String>) -> BTreeSet<&'a str> {
+    let mut breaks = BTreeSet::new();
+    for &line in released {
+        if !line.ends_with(NEEDED) && !interface.contains(line) {
+            breaks.insert(line);
+        }
+    }
+    for line in interface {
+        let is_of_released_item = line.split_once(": ").is_some_and(|(item, _)| released.contains(item));
+        if line.ends_with(NEEDED) && is_of_released_item && !released.contains(line.as_str()) {
+            breaks.insert(line);
+        }
+    }
+    breaks
 }

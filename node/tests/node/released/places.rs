@@ -9,25 +9,40 @@ use serde_json::{Value, json};
 use std::process::Command;
 
 /// The releases that have places.
-const RELEASES: [&str; 1] = ["0.6.0"];
+const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
 
 /// Starts the hub without its leaf and its consumers.
 fn start_hub(version: &str, test: &str) -> Process {
-    let data = data_directory(&format!("{version}/places"), test);
-    let config = fixture(&format!("{version}/places/node.yaml"));
-    let hub = Process::start_with_data("keeper", "127.0.0.1:0", &data, &["--config", &config]);
-    // A machine with an unhealthy service needs no place.
-    until("the services to be healthy", || {
-        let list = hub.request(&["service", "list"]);
+    // A machine with an unhealthy service needs a spare place.
+    start_node(&format!("{version}/places"), test, "up")
+}
+
+/// Starts the node whose files are in `directory`, and waits until its three services have this health.
+pub(super) fn start_node(directory: &str, test: &str, health: &str) -> Process {
+    let data = data_directory(directory, test);
+    let config = fixture(&format!("{directory}/node.yaml"));
+    let node = Process::start_with_data("keeper", "127.0.0.1:0", &data, &["--config", &config]);
+    until(&format!("the services to be {health}"), || {
+        let list = node.request(&["service", "list"]);
         let services = list["services"].as_array().expect("a list");
-        (services.iter().filter(|service| service["health"] == "up").count() == 3).then_some(())
+        (services.iter().filter(|service| service["health"] == health).count() == 3).then_some(())
     });
-    hub
+    node
+}
+
+/// Starts `sync` for the bundle `shop/NAME` in a copy of the released directory `NAME`.
+pub(super) fn start_sync(node: &Process, directory: &str, name: &str) -> Group {
+    let copy = empty_directory(&format!("sync-{directory}"));
+    let archive = fixture(&format!("{directory}/directories.tar.gz"));
+    let status = Command::new("tar").args(["-xpzf", &archive]).current_dir(&copy).status();
+    assert!(status.expect("failed to run `tar`").success());
+    let mut sync = rumormill(&["sync", &format!("shop/{name}"), name, "--service", name, "--url", &node.url]);
+    Group::spawn(sync.current_dir(&copy)).expect("failed to start `sync`")
 }
 
 /// Reports a machine that needs a place for the bundle `shop/NAME`, and returns the deployment's `admission`. Unlike `sync`,
 /// this machine never claims the place, so the result shows only the released places.
-fn admission_with_waiting_machine(hub: &Process, name: &str) -> Value {
+pub(super) fn admission_with_waiting_machine(hub: &Process, name: &str) -> Value {
     let key = format!("shop/{name}");
     let report = json!({
         "service": name,
@@ -37,6 +52,7 @@ fn admission_with_waiting_machine(hub: &Process, name: &str) -> Value {
         "has_fallback": true,
         "needs_ack": false,
         "knows_admission": true,
+        "knows_spare_places": true,
     });
     let token = succeeds(&["token", "--role", "admin"]);
     let body = json!({ "report": report }).to_string();
@@ -46,7 +62,7 @@ fn admission_with_waiting_machine(hub: &Process, name: &str) -> Value {
     hub.request(&["deploy", "status", &key])["admission"].take()
 }
 
-fn detail(admission: &Value) -> &str {
+pub(super) fn detail(admission: &Value) -> &str {
     admission["detail"].as_str().unwrap_or_else(|| panic!("no machine waits: {admission}"))
 }
 
@@ -89,13 +105,7 @@ fn sync_reports_the_place_in_its_journal() {
         let admission = admission_with_waiting_machine(&hub, "passed");
         assert!(detail(&admission).ends_with(" 0 passed"), "{version}: {admission}");
 
-        let directory = empty_directory(&format!("place-in-journal-{version}-sync"));
-        let archive = fixture(&format!("{version}/places/directories.tar.gz"));
-        let status = Command::new("tar").args(["-xpzf", &archive]).current_dir(&directory).status();
-        assert!(status.expect("failed to run `tar`").success());
-        let mut sync =
-            rumormill(&["sync", "shop/passed", "passed", "--service", "passed", "--url", &hub.url]);
-        let _sync = Group::spawn(sync.current_dir(&directory)).expect("failed to start `sync`");
+        let _sync = start_sync(&hub, &format!("{version}/places"), "passed");
         until("`sync` to report its place", || {
             detail(&admission_with_waiting_machine(&hub, "passed")).ends_with(" 1 passed").then_some(())
         });

@@ -49,6 +49,9 @@ mod tests {
         for card in ["random", "tree", "bucket", "counter", "configuration", "health"] {
             assert_eq!(chapter_of(&format!("#/cards?card={card}"), "card"), card);
         }
+        for link in include_str!("../../../../tests/released/0.7.0/learn-links.txt").lines() {
+            assert_eq!(format!("#/learn?section={}", chapter_of(link, "section")), link);
+        }
         let steps =
             [1, 2, 3, 4, 5, 6, 7, 8].map(|step| chapter_of(&format!("#/lab?story={step}"), "section"));
         assert_eq!(
