@@ -1,18 +1,44 @@
 //! Compares the exit codes and JSON fields of client commands between versions.
 
-use super::nodes::{
-    Node, is_before_0_2, is_before_0_3, is_before_0_4, is_before_0_5, is_before_0_6, is_first_release,
-};
+use super::nodes::{Node, key_file};
 use anyhow::{Context, ensure};
 use rumormill_testkit::{Binary, Running, wait_for};
 use serde_json::Value;
+use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 use std::thread;
 
-/// The commands of 0.1.0, in the order in which they run. `OTHER` is replaced with the URL of a second node,
-/// `TOKEN` with a token and `BACKUP` with a file.
-const COMMANDS: [&str; 21] = [
+/// The commands, in the order in which they run. `OTHER` is replaced with the URL of a second node, `TOKEN` with a token,
+/// `BACKUP` with a file, and `DIRECTORY` with a directory that has one file.
+const COMMANDS: &[&str] = &[
+    "set lease 1 --ttl-ms 3600000",
+    "service add shop --port 8080 --tag version=2",
+    "service list",
+    "owners color",
+    "service remove shop",
+    "set app/pool 1",
+    "set app/pool 2",
+    "set app/logo abc --bytes",
+    "history app/pool",
+    "history --prefix app/",
+    "rollback app/pool --dry-run",
+    "rollback app/pool",
+    "del --prefix app/ --yes",
+    "rollout list",
+    "rollout status lease",
+    "rollout abort lease",
+    "rollout start lease 2 --service shop --dry-run",
+    "history --prefix app/ --purge --yes",
+    "backup --revocations",
+    "deploy apply site DIRECTORY --service shop --yes",
+    "deploy apply site DIRECTORY --service shop --create --yes",
+    "deploy apply site DIRECTORY --service shop --yes",
+    "deploy diff site DIRECTORY",
+    "deploy status site",
+    "deploy status",
+    "deploy forget site nowhere",
+    "del site",
     "status",
     "set color blue",
     "set limits {\"max\":5} --value-json",
@@ -34,56 +60,12 @@ const COMMANDS: [&str; 21] = [
     "dashboard --no-open",
     "leave --url OTHER",
     "forget other",
-];
-
-/// Commands that were added in 0.1.1. They run first, while the node is alone.
-const SINCE_0_1_1: [&str; 5] = [
-    "set lease 1 --ttl-ms 3600000",
-    "service add shop --port 8080 --tag version=2",
-    "service list",
-    "owners color",
-    "service remove shop",
-];
-
-/// Commands that were added in 0.2.0. They also run while the node is alone.
-const SINCE_0_2_0: [&str; 8] = [
-    "set app/pool 1",
-    "set app/pool 2",
-    "set app/logo abc --bytes",
-    "history app/pool",
-    "history --prefix app/",
-    "rollback app/pool --dry-run",
-    "rollback app/pool",
-    "del --prefix app/ --yes",
-];
-
-/// Commands that were added in 0.3.0. They also run while the node is alone, and it has no consumer.
-const SINCE_0_3_0: [&str; 6] = [
-    "rollout list",
-    "rollout status lease",
-    "rollout abort lease",
-    "rollout start lease 2 --service shop --dry-run",
-    "history --prefix app/ --purge --yes",
-    "backup --revocations",
-];
-
-/// Commands that were added in 0.4.0. `DIRECTORY` is replaced with a directory that has one file.
-const SINCE_0_4_0: [&str; 8] = [
-    "deploy apply site DIRECTORY --service shop --yes",
-    "deploy apply site DIRECTORY --service shop --create --yes",
-    "deploy apply site DIRECTORY --service shop --yes",
-    "deploy diff site DIRECTORY",
-    "deploy status site",
-    "deploy status",
-    "deploy forget site nowhere",
-    "del site",
-];
-
-/// Commands that were added in 0.5.0. They need a fleet key, and run after `backup` because a leaf adds a random key to backups.
-const SINCE_0_5_0: [&str; 14] = [
+    // These follow `backup`, because a leaf adds a random key to backups.
     "deploy apply marked DIRECTORY --service shop --create --private site.conf --yes",
     "deploy apply marked DIRECTORY --service shop --no-canaries --max-failures 2 --yes",
+    "deploy apply marked DIRECTORY --service shop --max-failures 2 --repair --dry-run",
     "deploy history marked",
+    "deploy resume marked --stalled",
     "deploy resume marked",
     "deploy rollback marked --dry-run",
     "deploy rollback marked --yes",
@@ -95,11 +77,7 @@ const SINCE_0_5_0: [&str; 14] = [
     "held",
     "held hold",
     "forget --down-for 1h",
-];
-
-/// Commands, flags and aliases that were added in 0.6.0. They run last.
-const SINCE_0_6_0: [&str; 14] = [
-    "set pause 1 --ttl 1h",
+    "set pause 1 --ttl 1h30m",
     "backup pause --output BACKUP",
     "del --prefix pause -y",
     "restore BACKUP --import",
@@ -119,9 +97,12 @@ const SINCE_0_6_0: [&str; 14] = [
 const DETERMINISTIC_FIELDS: [&str; 9] =
     ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
 
+/// The ends of the paths of lists and objects whose presence and length depend on timing.
+const TIMING_DEPENDENT: [&str; 1] = [".trace"];
+
 /// The results of all commands for one combination of client and node versions.
 #[derive(Debug)]
-pub(crate) struct CommandResults(Vec<CommandResult>);
+struct CommandResults(Vec<CommandResult>);
 
 /// The exit code and output of a command.
 #[derive(Debug)]
@@ -131,38 +112,37 @@ struct CommandResult {
     lines: Vec<Value>,
 }
 
-/// Starts two nodes with the binary `nodes`, and runs each command that exists in `released` with the binary `client`.
-pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> anyhow::Result<CommandResults> {
-    let node = if is_before_0_5(released)? { Node::start(nodes, "asked", &[])? } else { start_hub(nodes)? };
+/// Checks that a client of each version gets the same results from nodes of the other as from released nodes.
+pub(crate) fn versions_give_the_same_results(released: &Binary, current: &Binary) -> anyhow::Result<String> {
+    let before = run_all("before", released, released)?;
+    before
+        .compare(&run_all("new-nodes", released, current)?)
+        .context("released client with current nodes")?;
+    before
+        .compare(&run_all("new-client", current, released)?)
+        .context("current client with released nodes")?;
+    Ok(format!("{} commands have the same exit codes and fields", before.0.len()))
+}
+
+/// Starts two nodes with the binary `nodes` in a new directory, and runs each command with the binary `client`.
+fn run_all(directory: &str, client: &Binary, nodes: &Binary) -> anyhow::Result<CommandResults> {
+    let home = client.home().join(directory);
+    let cluster_key = key_file(client);
+    let client = &Binary::new(client.path(), &home)?;
+    let nodes = &Binary::new(nodes.path(), &home)?;
+    // `keyring` must show the same key in each run.
+    fs::create_dir_all(home.join("rumormill"))?;
+    fs::copy(cluster_key, key_file(client))?;
+    let node = start_hub(nodes)?;
     let other = Node::start(nodes, "other", &[])?;
     let token = client.run("token --role write")?;
     let backup = client.home().join("asked.jsonl");
-    std::fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
+    fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
     let directory = client.home().join("asked-site");
-    std::fs::create_dir_all(&directory)?;
-    std::fs::write(directory.join("site.conf"), "one\n")?;
+    fs::create_dir_all(&directory)?;
+    fs::write(directory.join("site.conf"), "one\n")?;
     let mut results = vec![watch(client, &node)?];
-    let mut commands = Vec::new();
-    if !is_first_release(released)? {
-        commands.extend(SINCE_0_1_1);
-    }
-    if !is_before_0_2(released)? {
-        commands.extend(SINCE_0_2_0);
-    }
-    if !is_before_0_3(released)? {
-        commands.extend(SINCE_0_3_0);
-    }
-    if !is_before_0_4(released)? {
-        commands.extend(SINCE_0_4_0);
-    }
-    commands.extend(COMMANDS);
-    if !is_before_0_5(released)? {
-        commands.extend(SINCE_0_5_0);
-    }
-    if !is_before_0_6(released)? {
-        commands.extend(SINCE_0_6_0);
-    }
-    for command in commands {
+    for &command in COMMANDS {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());
         let words = words.replace("DIRECTORY", &directory.display().to_string());
@@ -192,11 +172,9 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
 
 /// Starts a node with a fleet key.
 fn start_hub(binary: &Binary) -> anyhow::Result<Node> {
-    let key_file = binary.home().join("fleet.key");
-    if !key_file.exists() {
-        binary.run(&format!("keygen --fleet-key-file {}", key_file.display()))?;
-    }
-    Node::start(binary, "asked", &["--fleet-key-file", &key_file.display().to_string()])
+    let fleet_key = binary.home().join("fleet.key");
+    binary.run(&format!("keygen --fleet-key-file {}", fleet_key.display()))?;
+    Node::start(binary, "asked", &["--fleet-key-file", &fleet_key.display().to_string()])
 }
 
 /// Runs `watch` until it reports a change.
@@ -217,7 +195,7 @@ fn watch(client: &Binary, node: &Node) -> anyhow::Result<CommandResult> {
 
 impl CommandResults {
     /// Checks that `after` has the same exit codes as `self` and contains all of its fields.
-    pub(crate) fn compare(&self, after: &Self) -> anyhow::Result<String> {
+    fn compare(&self, after: &Self) -> anyhow::Result<()> {
         let mut differences = Vec::new();
         for (before, after) in self.0.iter().zip(&after.0) {
             let command = before.command;
@@ -229,12 +207,15 @@ impl CommandResults {
             }
         }
         ensure!(differences.is_empty(), "{}", differences.join("\n"));
-        Ok(format!("{} commands have the same exit codes and fields", self.0.len()))
+        Ok(())
     }
 }
 
 /// Records the fields of `before` that are missing or different in `after`. Additional fields are allowed.
 fn compare(path: &str, before: &Value, after: &Value, differences: &mut Vec<String>) {
+    if TIMING_DEPENDENT.iter().any(|end| path.ends_with(end)) {
+        return;
+    }
     match (before, after) {
         (Value::Object(before), Value::Object(after)) => {
             for (name, before) in before {
@@ -252,16 +233,17 @@ fn compare(path: &str, before: &Value, after: &Value, differences: &mut Vec<Stri
                 }
             }
         }
-        // The order of trace events differs between runs.
-        (Value::Array(_), Value::Array(_)) if path.ends_with(".trace") => {}
         (Value::Array(before), Value::Array(after)) => {
-            before
-                .iter()
-                .zip(after)
-                .for_each(|(before, after)| compare(&format!("{path}[]"), before, after, differences));
+            if before.len() != after.len() {
+                differences.push(format!("{path} had {} items and has {}", before.len(), after.len()));
+            }
+            for (before, after) in before.iter().zip(after) {
+                compare(&format!("{path}[]"), before, after, differences);
+            }
         }
-        // Whether an optional field is set depends on timing.
-        (Value::Null, _) | (_, Value::Null) => {}
+        // Whether an optional number or string is set depends on timing.
+        (Value::Null, Value::Number(_) | Value::String(_))
+        | (Value::Number(_) | Value::String(_), Value::Null) => {}
         (before, after) => {
             if std::mem::discriminant(before) != std::mem::discriminant(after) {
                 differences.push(format!("{path} was {before} and is {after}"));

@@ -2,8 +2,7 @@
 
 use super::nodes::Node;
 use anyhow::{Context, Result, ensure};
-use rumormill_testkit::{Binary, Running, wait_for};
-use serde_json::Value;
+use rumormill_testkit::{Binary, Running};
 use std::fs::{self, File};
 use std::path::PathBuf;
 
@@ -35,56 +34,6 @@ impl Machine {
     fn file_bytes(&self) -> Option<usize> {
         Some(fs::read(self.live.join("file")).ok()?.len())
     }
-}
-
-/// Checks a release that relays chunks, but cannot install them.
-pub(crate) fn released_hub_relays_chunks(released: &Binary, current: &Binary) -> Result<String> {
-    let hub = Node::start(released, "large-hub", &[])?;
-    let operator = Node::start(current, "large-operator", &["--outbound-only", "--join", hub.url()])?;
-    let outdated = [
-        Machine::start("large-old", released, released, &hub)?,
-        Machine::start("large-old-node", released, current, &hub)?,
-        Machine::start("large-old-sync", current, released, &hub)?,
-    ];
-    let upgraded = Machine::start("large-upgraded", current, current, &hub)?;
-    let directory = current.home().join("large");
-    fs::create_dir(&directory)?;
-    let apply = |bytes: usize, flags: &str| -> Result<Value> {
-        fs::write(directory.join("file"), vec![b'x'; bytes])?;
-        let command =
-            format!("deploy apply large/conf {} --service shop --soak 1s --yes --json", directory.display());
-        Ok(serde_json::from_str(&operator.run(&format!("{command} {flags}"))?)?)
-    };
-    apply(1, "--create --wait 4")?;
-    let small_backup = operator.backup()?;
-
-    let preview = apply(FILE_BYTES, "--dry-run")?;
-    let warnings = preview["warnings"].to_string();
-    ensure!(
-        warnings.contains("upgraded to 0.5.0: large-old, large-old-node, large-old-sync\""),
-        "{warnings}"
-    );
-    let outcome = apply(FILE_BYTES, "--wait 1")?;
-    ensure!(outcome["action"] == "rollout", "the canary was skipped: {outcome}");
-    ensure!(upgraded.file_bytes() == Some(FILE_BYTES), "the upgraded machine lacks the file");
-    for machine in &outdated {
-        wait_for("an outdated machine to report its failure", || {
-            let status: Value = serde_json::from_str(&operator.run("deploy status large/conf --json")?)?;
-            let mut machines = status["machines"].as_array().context("the output has no machines")?.iter();
-            Ok(machines.any(|report| report["node"] == machine.node.name() && report["state"] == "failing"))
-        })?;
-        ensure!(machine.file_bytes() == Some(1), "{} has lost its files", machine.node.name());
-    }
-
-    let restored = Node::start(released, "large-restored", &[])?;
-    let file = current.home().join("large.jsonl");
-    fs::write(&file, operator.backup()?)?;
-    let restore = format!("restore {}", file.display());
-    ensure!(restored.run(&restore).is_err(), "the released version has restored a bundle without its chunks");
-    fs::write(&file, small_backup)?;
-    restored.run(&restore)?;
-    ensure!(restored.run("deploy status large/conf --json")?.contains(r#""is_bundle":true"#), "no bundle");
-    Ok("the upgraded machine has the files, and three others have kept theirs".to_owned())
 }
 
 /// Checks that each version installs the chunks that the other has uploaded.

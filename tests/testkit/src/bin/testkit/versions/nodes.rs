@@ -1,41 +1,24 @@
 //! Nodes of any version, which are controlled through their own command line.
 
 use anyhow::Context;
-use rumormill_testkit::{Binary, Process, consecutive_ports, loopback, wait_for};
+use rumormill_testkit::{Binary, Process, consecutive_ports, loopback, remove_inherited_settings, wait_for};
 use serde_json::Value;
 use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
 /// The counter that every node increments.
-const COUNTER: &str = "visits";
+pub(crate) const COUNTER: &str = "visits";
 
-/// Returns `true` for version 0.1.0, which has fewer commands and needs an extra step to be upgraded.
-pub(crate) fn is_first_release(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(binary.version()? == "0.1.0")
-}
-
-/// Returns `true` for a version 0.1, which has neither service instances nor named and scoped tokens.
-pub(crate) fn is_before_0_2(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(binary.version()?.starts_with("0.1."))
-}
-
-/// Returns `true` for a version that has no rollouts, registered checks or outbound-only nodes.
-pub(crate) fn is_before_0_3(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(is_before_0_2(binary)? || binary.version()?.starts_with("0.2."))
-}
-
-/// Returns `true` for a version that has no deployments, and no rollouts with a warm-up or a repair.
-pub(crate) fn is_before_0_4(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(is_before_0_3(binary)? || binary.version()?.starts_with("0.3."))
-}
-
-/// Returns `true` for a version that has no chunks, leaves or epochs.
-pub(crate) fn is_before_0_5(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(is_before_0_4(binary)? || binary.version()?.starts_with("0.4."))
-}
-
-/// Returns `true` for a version that has no places, cannot dismiss a hold, and lacks aliases such as `ls`.
-pub(crate) fn is_before_0_6(binary: &Binary) -> anyhow::Result<bool> {
-    Ok(is_before_0_5(binary)? || binary.version()?.starts_with("0.5."))
+/// The source of a node's cluster key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Security {
+    /// The key file of the binary's commands.
+    Key,
+    /// No key and no option, which is insecure in the released version.
+    Unconfigured,
+    /// `--insecure`.
+    Insecure,
 }
 
 /// A running node and its binary.
@@ -43,6 +26,7 @@ pub(crate) fn is_before_0_6(binary: &Binary) -> anyhow::Result<bool> {
 pub(crate) struct Node {
     binary: Binary,
     name: String,
+    security: Security,
     pub(crate) process: Process,
 }
 
@@ -58,11 +42,35 @@ impl Node {
         listen: &str,
         flags: &[&str],
     ) -> anyhow::Result<Self> {
-        let mut command = binary.command();
+        Self::start_with(binary, name, listen, Security::Key, flags)
+    }
+
+    /// Starts a node and waits until it is ready. Each name has its own home directory, as if it were a machine.
+    pub(crate) fn start_with(
+        binary: &Binary,
+        name: &str,
+        listen: &str,
+        security: Security,
+        flags: &[&str],
+    ) -> anyhow::Result<Self> {
+        let home = binary.home().join("homes").join(name);
+        fs::create_dir_all(&home)?;
+        // The node must use its own defaults, and not those that `Binary::command` chooses for tests.
+        let mut command = Command::new(binary.path());
+        remove_inherited_settings(&mut command);
+        command.stdin(Stdio::null()).env_remove("STATE_DIRECTORY").env("HOME", &home);
+        for variable in ["XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"] {
+            command.env(variable, home.join(variable));
+        }
         command.args(["run", "--name", name, "--listen", listen]).args(flags);
+        match security {
+            Security::Key => _ = command.arg("--key-file").arg(key_file(binary)),
+            Security::Unconfigured => {}
+            Security::Insecure => _ = command.arg("--insecure"),
+        }
         let mut process = Process::spawn(&mut command, listen, &binary.home().join(format!("{name}.log")))?;
         process.wait_until_ready()?;
-        Ok(Self { binary: binary.clone(), name: name.to_owned(), process })
+        Ok(Self { binary: binary.clone(), name: name.to_owned(), security, process })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -81,7 +89,8 @@ impl Node {
 
     /// Runs a client command against this node. The arguments are separated by spaces.
     pub(crate) fn run(&self, arguments: &str) -> anyhow::Result<String> {
-        self.binary.run(&format!("{arguments} --url {}", self.url()))
+        let insecure = if self.security == Security::Key { "" } else { " --insecure" };
+        self.binary.run(&format!("{arguments} --url {}{insecure}", self.url()))
     }
 
     /// Returns the number of members that this node considers alive.
@@ -109,6 +118,11 @@ impl Node {
     pub(crate) fn backup(&self) -> anyhow::Result<String> {
         self.run("backup")
     }
+}
+
+/// Returns the path of the cluster key that the binary's commands use.
+pub(crate) fn key_file(binary: &Binary) -> PathBuf {
+    binary.home().join("rumormill").join("key")
 }
 
 /// Waits until all nodes have the same `keys` keys, and returns their backup.

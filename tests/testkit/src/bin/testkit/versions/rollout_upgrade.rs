@@ -1,7 +1,7 @@
-//! Rollouts while a cluster is upgraded from 0.3.0 or later, with that release's `render` as the consumer.
+//! Rollouts while a cluster is upgraded, with the released `render` as the consumer.
 
-use super::nodes::{Node, is_before_0_4};
-use anyhow::{Context, Result, ensure};
+use super::nodes::Node;
+use anyhow::Result;
 use rumormill_testkit::{Binary, Running, consecutive_ports, loopback, wait_for};
 use serde_json::Value;
 use std::fs;
@@ -32,12 +32,8 @@ pub(crate) fn check_upgrade(released: &Binary, current: &Binary) -> Result<Strin
     second.wait_for_output("continued")?;
     wait_for_outcome([&first, &second], "committed", "continued")?;
 
-    if is_before_0_4(released)? {
-        check_new_options_are_refused(current, &first, &second)?;
-    } else {
-        second.start_rollout("warmed-up --soak 1s --warm-up 1s --repair")?;
-        wait_for_outcome([&first, &second], "committed", "warmed-up")?;
-    }
+    second.start_rollout("warmed-up --soak 1s --warm-up 1s --repair")?;
+    wait_for_outcome([&first, &second], "committed", "warmed-up")?;
     for (starter, value) in [(&first, "from-released"), (&second, "from-current")] {
         starter.start_rollout(&format!("{value} --soak 1s"))?;
         wait_for_outcome([&first, &second], "committed", value)?;
@@ -52,20 +48,6 @@ pub(crate) fn check_upgrade(released: &Binary, current: &Binary) -> Result<Strin
     wait_for_outcome([&first, &second], "committed", "upgraded")?;
     Ok("rollouts commit in the mixed cluster, and an upgrade during a soak restores the stable value"
         .to_owned())
-}
-
-fn check_new_options_are_refused(current: &Binary, old: &Machine, new: &Machine) -> Result<()> {
-    let warning = &new.wait_for_preview()?["warnings"][0];
-    ensure!(warning["cause"] == "outdated", "{warning}");
-    ensure!(warning["nodes"][0] == old.node.name(), "{warning}");
-    for (machine, reason) in [(old, "does not support --warm-up"), (new, "upgrade-a runs 0.3.0")] {
-        for option in ["--warm-up 1s", "--repair"] {
-            let result = current.run(&format!("{START} x --detach {option} --url {}", machine.node.url()));
-            let error = result.err().with_context(|| format!("{option} was accepted"))?;
-            ensure!(format!("{error:#}").contains(reason), "{error:#}");
-        }
-    }
-    Ok(())
 }
 
 /// Waits until the latest rollout is in `state`, and both the key and the consumers have `value`.
@@ -108,19 +90,16 @@ impl Machine {
         Ok(())
     }
 
-    /// Waits until both participants are ready, and returns the preview.
-    fn wait_for_preview(&self) -> Result<Value> {
-        let mut preview = Value::Null;
+    fn wait_for_participants(&self) -> Result<()> {
         wait_for("two ready participants", || {
             let Ok(output) = self.node.run(&format!("{START} x --dry-run --json")) else { return Ok(false) };
-            preview = serde_json::from_str(&output)?;
+            let preview: Value = serde_json::from_str(&output)?;
             Ok(preview["rollout"]["waves"].get(1).is_some())
-        })?;
-        Ok(preview)
+        })
     }
 
     fn start_rollout(&self, arguments: &str) -> Result<()> {
-        self.wait_for_preview()?;
+        self.wait_for_participants()?;
         self.node.run(&format!("{START} --detach {arguments}"))?;
         Ok(())
     }

@@ -1,14 +1,15 @@
 //! Tests upgrades from a released version: opening its stored data, and rolling updates.
 
-use super::nodes::{Node, is_first_release, wait_for_cluster, wait_for_same_keys};
-use anyhow::ensure;
-use rumormill_testkit::Binary;
+use super::nodes::{Node, Security, wait_for_cluster, wait_for_same_keys};
+use super::writer::{Writer, Written};
+use anyhow::{Context, Result, ensure};
+use rumormill_testkit::{Binary, consecutive_ports, http, loopback, wait_for};
 
 /// Number of keys that each node writes before the update.
 const KEYS: usize = 200;
 
 /// Checks that the current binary opens a released node's data directory and restores its backup.
-pub(crate) fn open_stored_data(released: &Binary, current: &Binary) -> anyhow::Result<String> {
+pub(crate) fn open_stored_data(released: &Binary, current: &Binary) -> Result<String> {
     let data = released.home().join("data").display().to_string();
     let mut node = Node::start(released, "stored", &["--data-dir", &data])?;
     node.write("stored", KEYS)?;
@@ -25,30 +26,125 @@ pub(crate) fn open_stored_data(released: &Binary, current: &Binary) -> anyhow::R
     Ok(format!("all {} keys opened and restored", before.lines().count()))
 }
 
-/// Performs a rolling update: restarts each node with the current binary as soon as the previous node is ready.
-///
-/// The first node has no `--join` address. As the changelog says, it needs one only when it is updated from 0.1.0.
-pub(crate) fn rolling_update(count: usize, released: &Binary, current: &Binary) -> anyhow::Result<String> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for number in 0..count {
-        let join = nodes.first().map(|first| vec!["--join", first.url()]).unwrap_or_default();
-        let node = Node::start(released, &format!("{count}-{number}"), &join)?;
-        nodes.push(node);
-    }
-    wait_for_cluster(&nodes)?;
-    nodes.iter().try_for_each(|node| node.write("before", KEYS))?;
-    let keys = count * KEYS + 1;
-    let before = wait_for_same_keys(&nodes, keys)?;
+pub(crate) fn with_data_directories(released: &Binary, current: &Binary) -> Result<String> {
+    Update { storage: Storage::Directories, ..Update::default() }.run(released, current)
+}
 
-    for number in 0..count {
-        let other = nodes[usize::from(number == 0)].url().to_owned();
-        let name = nodes[number].name().to_owned();
-        let url = nodes[number].url().to_owned();
-        let join = ["--join", &other];
-        let join = if number > 0 || is_first_release(released)? { &join[..] } else { &[] };
-        nodes[number].stop()?;
-        nodes[number] = Node::start_at(current, &name, url.trim_start_matches("http://"), join)?;
+pub(crate) fn with_unchanged_options(released: &Binary, current: &Binary) -> Result<String> {
+    Update::default().run(released, current)
+}
+
+pub(crate) fn in_memory(released: &Binary, current: &Binary) -> Result<String> {
+    let mut summaries = Vec::new();
+    for node_count in [2, 3, 5] {
+        let update = Update { node_count, storage: Storage::Memory, is_hasty: true, ..Update::default() };
+        summaries.push(update.run(released, current)?);
     }
-    ensure!(wait_for_same_keys(&nodes, keys)? == before, "the data changed during the update");
-    Ok(format!("all {keys} keys are on every node"))
+    Ok(summaries.join("; "))
+}
+
+pub(crate) fn without_a_key(released: &Binary, current: &Binary) -> Result<String> {
+    Update { has_key: false, ..Update::default() }.run(released, current)
+}
+
+/// A rolling update during writes. The first node has no seed, and is the seed of the others.
+struct Update {
+    node_count: usize,
+    storage: Storage,
+    /// If it is `false`, each node gets `--insecure` with the new binary, as the changelog says.
+    has_key: bool,
+    /// Whether each restart follows as soon as the previous node is ready, without the checks that the manual asks for.
+    is_hasty: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Storage {
+    /// `--data-dir` with both versions.
+    Directories,
+    /// No option. A released node runs in memory, and a current one uses the state directory.
+    Default,
+    /// No option for a released node, and `--in-memory` for a current one.
+    Memory,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Version {
+    Released,
+    Current,
+}
+
+impl Default for Update {
+    fn default() -> Self {
+        Self { node_count: 3, storage: Storage::Default, has_key: true, is_hasty: false }
+    }
+}
+
+impl Update {
+    fn run(&self, released: &Binary, current: &Binary) -> Result<String> {
+        let first_port = consecutive_ports(self.node_count.try_into()?);
+        let mut nodes = Vec::new();
+        for number in 0..self.node_count {
+            nodes.push(self.start_node(released, Version::Released, number, first_port)?);
+        }
+        wait_for_cluster(&nodes)?;
+        nodes.iter().try_for_each(|node| node.write("before", KEYS))?;
+        let before = wait_for_same_keys(&nodes, self.node_count * KEYS + 1)?;
+
+        let token = self.has_key.then(|| released.run("token --role write")).transpose()?;
+        let writer = Writer::start(&nodes, token, &before)?;
+        writer.wait_for_writes(&nodes)?;
+        for number in 0..self.node_count {
+            nodes[number].stop()?;
+            nodes[number] = self.start_node(current, Version::Current, number, first_port)?;
+            if !self.is_hasty {
+                let listen = nodes[number].process.listen();
+                wait_for("the restarted node to be complete", || {
+                    Ok(http::send(listen, "GET", "/readyz?complete", None, "")?.status == 200)
+                })?;
+                wait_for_cluster(&nodes)?;
+                let written = writer.wait_for_writes(&nodes)?;
+                wait_on_all(&written, &nodes).with_context(|| format!("after restart {}", number + 1))?;
+            }
+        }
+        writer.wait_for_writes(&nodes)?;
+        let written = writer.finish();
+        wait_on_all(&written, &nodes).context("after the update")?;
+
+        if self.storage != Storage::Memory {
+            nodes.iter_mut().try_for_each(Node::stop)?;
+            for number in 0..self.node_count {
+                let mut alone = self.start_node(current, Version::Current, number, first_port)?;
+                written.wait_on(&alone).context("after a restart without peers")?;
+                alone.stop()?;
+            }
+        }
+        let during = written.registers.len() - self.node_count * KEYS;
+        Ok(format!("{} nodes kept all keys, including {during} written during the update", self.node_count))
+    }
+
+    fn start_node(&self, binary: &Binary, version: Version, number: usize, first_port: u16) -> Result<Node> {
+        let name = format!("node-{number}-of-{}", self.node_count);
+        let listen = loopback(first_port + u16::try_from(number)?);
+        let seed = format!("http://{}", loopback(first_port));
+        let data = binary.home().join(&name).display().to_string();
+        let mut flags = Vec::new();
+        if number > 0 {
+            flags.extend(["--join", &seed]);
+        }
+        match (self.storage, version) {
+            (Storage::Directories, _) => flags.extend(["--data-dir", &data]),
+            (Storage::Memory, Version::Current) => flags.push("--in-memory"),
+            _ => {}
+        }
+        let security = match version {
+            _ if self.has_key => Security::Key,
+            Version::Released => Security::Unconfigured,
+            Version::Current => Security::Insecure,
+        };
+        Node::start_with(binary, &name, &listen, security, &flags)
+    }
+}
+
+fn wait_on_all(written: &Written, nodes: &[Node]) -> Result<()> {
+    nodes.iter().try_for_each(|node| written.wait_on(node))
 }
