@@ -35,7 +35,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # The earlier releases are built from the history.
+          # The latest release is built from the history.
           fetch-depth: 0
       # The checkout belongs to the runner's user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -1,5 +1,6 @@
 //! Defines the command line.
 
+use crate::released::Part;
 use clap::{Parser, ValueEnum};
 use std::path::PathBuf;
 
@@ -24,7 +25,7 @@ pub(crate) enum Command {
     Verify,
     /// Run every check that a release must pass
     ///
-    /// Runs `verify` and the remaining test groups at their nightly size, as well as `released --all`, `interop` and `platforms`.
+    /// Runs `verify` and the remaining test groups at their nightly size, as well as `released`, `interop` and `platforms`.
     VerifyRelease,
     /// Format the code and apply Clippy's suggestions
     Fix,
@@ -54,13 +55,12 @@ pub(crate) enum Command {
     },
     /// Check compatibility with the releases
     ///
-    /// Checks the interface lists and stored files of every release, runs mixed clusters with the oldest and the latest,
-    /// and compares the Rust API and the examples with the latest. The first run builds those releases and
-    /// cargo-semver-checks.
+    /// Opens the stored files of every release. Compares the interface lists, the binary, the Rust API and the examples with
+    /// the latest. The first run builds that release and cargo-semver-checks.
     Released {
-        /// Run every check with every release
-        #[arg(long)]
-        all: bool,
+        /// The checks to run
+        #[arg(value_name = "PART", value_enum, default_values_t = Part::ALL)]
+        parts: Vec<Part>,
     },
     /// Test the Consul-compatible API with Consul, Traefik and Prometheus (a few minutes)
     ///
@@ -151,8 +151,8 @@ mod tests {
     fn valid_commands_are_parsed() {
         let node = || "http://10.0.0.1:80".to_owned();
         for (line, expected) in [
-            ("released", Command::Released { all: false }),
-            ("released --all", Command::Released { all: true }),
+            ("released", Command::Released { parts: Part::ALL.to_vec() }),
+            ("released api", Command::Released { parts: vec![Part::Api] }),
             ("build-demo", Command::BuildDemo),
             ("platforms", Command::Platforms),
             ("verify-release", Command::VerifyRelease),

@@ -81,7 +81,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Platforms => platforms::run(&project()?),
         Command::Smoke => smoke::run(&project()?),
         Command::Screenshots => screenshots::run(&project()?),
-        Command::Released { all } => released::run(&project()?, all),
+        Command::Released { parts } => released::run(&project()?, &parts),
         Command::Tables { names } => tables::run(&project()?, &names),
     }
 }

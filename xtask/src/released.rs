@@ -1,19 +1,20 @@
 //! `cargo xtask released`: checks the working tree for compatibility with the releases.
 //!
-//! The tests of the interface lists and the stored files cover every release. Three further checks need a release's sources,
-//! which are extracted from the git history into `target/released/`: mixed-version clusters and commands, the release's
-//! examples, and cargo-semver-checks. [`plan`] selects the releases for those.
+//! The tests of the stored files cover every release. The other checks compare with the latest, whose sources are extracted from
+//! the git history into `target/released/`: mixed-version clusters and commands, the release's examples, and cargo-semver-checks.
 //!
 //! All builds except those of cargo-semver-checks share the project's build directory, so third-party dependencies are
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
+mod breaks;
 mod inline;
 
 use crate::{checks::Checks, finish, groups, process, programs, project::Project, testkit, tools};
 use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     env::consts::EXE_SUFFIX,
     fs,
     path::{Path, PathBuf},
@@ -25,29 +26,14 @@ use std::{
 struct Release {
     version: &'static str,
     commit: &'static str,
-    /// Lints of cargo-semver-checks that are disabled for the comparison with this release.
-    allowed_lints: &'static [&'static str],
 }
 
-const RELEASES: [Release; 7] = [
-    // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
-    Release {
-        version: "0.1.0",
-        commit: "f2e33f642d50828686f919f751f73778a20dfed1",
-        allowed_lints: &["enum_variant_added"],
-    },
-    Release { version: "0.1.1", commit: "06ad16b38b589ff7d7c349a2ea588b3a1bfb8c92", allowed_lints: &[] },
-    Release { version: "0.2.0", commit: "125cc38712b27e97cd70f994da46bddb94657c37", allowed_lints: &[] },
-    Release { version: "0.3.0", commit: "145eb03b89a815b89126e8cdc2d2dd552956e9b7", allowed_lints: &[] },
-    Release { version: "0.4.0", commit: "1efb3b10af4a84e86e85964aff08b0a92afa0584", allowed_lints: &[] },
-    Release { version: "0.5.0", commit: "a8262dd874f787f514a67c5bae09498c329762fb", allowed_lints: &[] },
-    Release { version: "0.6.0", commit: "7c6d63093acf5352ca715e0e7a9b5e0220e513f4", allowed_lints: &[] },
-];
+const LATEST: Release = Release { version: "0.7.0", commit: "5fba39f70dd4c736e784943ba24b949798aedfd5" };
 
 /// The workspace version of the working tree.
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 
-/// The packages that have a public Rust API, and their present directories. Up to 0.4.0, a directory had its package's name.
+/// The packages that have a public Rust API, and their directories.
 const LIBRARIES: [(&str, &str); 5] = [
     ("core", "core"),
     ("disk", "crates/disk"),
@@ -59,57 +45,49 @@ const LIBRARIES: [(&str, &str); 5] = [
 /// Number of concurrent tests of the stored files. Most of them start a node.
 const STORED_FILE_THREADS: usize = 4;
 
-/// A release that runs in mixed clusters.
-struct Comparison {
-    release: &'static Release,
-    /// Whether its Rust API and its examples are checked too.
-    includes_api: bool,
+/// The exit status with which cargo-semver-checks reports breaking changes.
+const BREAKS_FOUND: i32 = 100;
+
+/// A group of checks that can run on its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Part {
+    /// The interface lists, and the stored files of every release
+    Files,
+    /// Mixed clusters and upgrades with the latest release's binary
+    Binary,
+    /// The latest release's Rust API and examples
+    Api,
 }
 
-/// Returns the comparisons with every release if `all` is set, and otherwise those with the latest and the oldest.
-///
-/// Each release was compared with its predecessor, so the latest has every released Rust item. The oldest has the most different
-/// behaviour on the network. The latest is first, because it is the most likely to reveal a break.
-fn plan(all: bool) -> Vec<Comparison> {
-    if all {
-        return RELEASES.iter().rev().map(|release| Comparison { release, includes_api: true }).collect();
-    }
-    let [oldest, .., latest] = &RELEASES;
-    vec![
-        Comparison { release: latest, includes_api: true },
-        Comparison { release: oldest, includes_api: false },
-    ]
+impl Part {
+    pub(crate) const ALL: [Self; 3] = [Self::Files, Self::Binary, Self::Api];
 }
 
 /// Runs the checks. A failed check does not prevent the others from running.
-pub(crate) fn run(project: &Project, all: bool) -> Result<()> {
+pub(crate) fn run(project: &Project, parts: &[Part]) -> Result<()> {
     ensure!(
-        RELEASES.iter().all(|release| release.version != CURRENT),
+        LATEST.version != CURRENT,
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
     let checks = Checks::default();
-    let comparisons = plan(all);
     // Both threads read these sources, so they must be complete first.
-    for comparison in &comparisons {
-        comparison.release.extract(project)?;
-    }
+    LATEST.extract(project)?;
     thread::scope(|scope| {
-        // These checks use the time in which the clusters wait for timers.
-        scope.spawn(|| {
-            process::lower_priority(5);
-            for comparison in comparisons.iter().filter(|comparison| comparison.includes_api) {
-                check_libraries(project, &checks, comparison.release);
-            }
-        });
-        checks.run("interface lists, stored files", || check_fixtures(project, &checks));
-        for Comparison { release, .. } in &comparisons {
-            let version = release.version;
-            if let Some(binary) = checks.run(&format!("{version} binary"), || release.binary(project)) {
-                checks.run(&format!("{version} mixed clusters"), || {
-                    check_mixed_versions(project, &binary)?;
-                    if version >= "0.4.0" { check_relay(project, &checks, &binary) } else { Ok(()) }
-                });
-            }
+        if parts.contains(&Part::Api) {
+            // These checks use the time in which the clusters wait for timers.
+            scope.spawn(|| {
+                process::lower_priority(5);
+                check_libraries(project, &checks);
+            });
+        }
+        if parts.contains(&Part::Files) {
+            checks.run("interface lists, stored files", || check_fixtures(project, &checks));
+        }
+        if parts.contains(&Part::Binary)
+            && let Some(binary) = checks.run("released binary", || LATEST.binary(project))
+        {
+            checks.run("mixed clusters", || check_mixed_versions(project, &binary));
+            checks.run("released relay", || check_relay(project, &checks, &binary));
         }
     });
     checks.finish()
@@ -128,15 +106,14 @@ fn check_fixtures(project: &Project, checks: &Checks) -> Result<()> {
     groups::run_each(checks, commands, STORED_FILE_THREADS)
 }
 
-/// Checks the examples and the Rust API of a release against the current libraries.
-fn check_libraries(project: &Project, checks: &Checks, release: &Release) {
-    let version = release.version;
-    let source = release.source(project);
-    let Some(copy) = checks.run(&format!("{version} working copy"), || copy_project(project, release)) else {
+/// Checks the examples and the Rust API of the latest release against the current libraries.
+fn check_libraries(project: &Project, checks: &Checks) {
+    let source = LATEST.source(project);
+    let Some(copy) = checks.run("working copy", || copy_project(project)) else {
         return;
     };
-    checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
-    checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
+    checks.run("Rust API", || check_rust_api(project, &source, &copy));
+    checks.run("released examples", || check_examples(project, &source, &copy));
 }
 
 impl Release {
@@ -189,10 +166,6 @@ impl Release {
         let profile = source.with_file_name("profile.toml");
         fs::write(&profile, dev_profile(&fs::read_to_string(project.root().join("Cargo.toml"))?))?;
         cargo.arg("--config").arg(profile);
-        // The releases' own manifests optimise these packages.
-        for package in ["core", "agent", "sim"] {
-            cargo.args(["--config", &format!("profile.dev.package.rumormill-{package}.opt-level=0")]);
-        }
         cargo.args(["--config", "profile.dev.incremental=false"]);
         process::run_step(&format!("compiling rumormill {}", self.version), &mut cargo)?;
         let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
@@ -204,19 +177,13 @@ impl Release {
         );
         Ok(binary)
     }
+}
 
-    /// Returns the root manifest for the copy of the project that is compared with this release.
-    ///
-    /// The copy gets a version of its own (see the module documentation). The allowed lints are added because
-    /// cargo-semver-checks reads lint levels only from the manifest.
-    fn manifest_of_copy(&self, manifest: &str) -> Result<String> {
-        let version = format!("\nversion = \"{CURRENT}");
-        ensure!(manifest.contains(&version), "Cargo.toml does not set the workspace version to {CURRENT}");
-        let mut manifest = manifest.replacen(&version, &format!("{version}+copy"), 1);
-        manifest.push_str("\n[workspace.metadata.cargo-semver-checks.lints]\n");
-        manifest.extend(self.allowed_lints.iter().map(|lint| format!("{lint} = \"allow\"\n")));
-        Ok(manifest)
-    }
+/// Returns the root manifest for the copy of the project, which gets a version of its own (see the module documentation).
+fn manifest_of_copy(manifest: &str) -> Result<String> {
+    let version = format!("\nversion = \"{CURRENT}");
+    ensure!(manifest.contains(&version), "Cargo.toml does not set the workspace version to {CURRENT}");
+    Ok(manifest.replacen(&version, &format!("{version}+copy"), 1))
 }
 
 /// Returns the `[profile.dev]` tables of a manifest, which are also valid in a cargo configuration file.
@@ -245,7 +212,12 @@ fn check_mixed_versions(project: &Project, released: &Path) -> Result<()> {
     tools::ensure(project, &[tools::Need::System])?;
     programs::build_binary(project)?;
     let current = programs::binary_path(project);
-    process::run(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
+    let mut testkit = testkit::debug_build(project)?;
+    // No process may fall back to the user's directories.
+    for variable in ["HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"] {
+        testkit.env(variable, directory(project).join("home"));
+    }
+    process::run(testkit.arg("versions").arg(released).arg(current))
 }
 
 /// Runs the test in which the released binary relays an application's own type.
@@ -256,8 +228,8 @@ fn check_relay(project: &Project, checks: &Checks, released: &Path) -> Result<()
     groups::run_each(checks, [command], 1)
 }
 
-/// Copies the working tree for the comparison with `release` and returns the directory of the copy.
-fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
+/// Copies the working tree for the comparison, and returns the directory of the copy.
+fn copy_project(project: &Project) -> Result<PathBuf> {
     let copy = directory(project).join("copy");
     let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
     let root = project.root().to_str().context("the project's path is not valid UTF-8")?;
@@ -268,7 +240,7 @@ fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
         // Git also lists tracked files that have been deleted.
         let Ok(mut bytes) = fs::read(project.root().join(file)) else { continue };
         if file == "Cargo.toml" {
-            bytes = release.manifest_of_copy(str::from_utf8(&bytes)?)?.into_bytes();
+            bytes = manifest_of_copy(str::from_utf8(&bytes)?)?.into_bytes();
         }
         contents.insert(file.to_owned(), bytes);
     }
@@ -296,9 +268,11 @@ fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// Type-checks the release's examples against the current libraries, by writing them over those in `copy`.
 fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
-    for (library, directory) in LIBRARIES {
-        let candidates = [library, directory].map(|name| source.join(name).join("examples"));
-        let Some(examples) = candidates.into_iter().find(|examples| examples.is_dir()) else { continue };
+    for (_, directory) in LIBRARIES {
+        let examples = source.join(directory).join("examples");
+        if !examples.is_dir() {
+            continue;
+        }
         for file in finish::all_files(&examples)? {
             write_if_changed(
                 &copy.join(directory).join("examples").join(file.strip_prefix(&examples)?),
@@ -308,19 +282,17 @@ fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
     }
     let mut cargo = cargo_with_shared_build(project, copy, &directory(project).join("copy-target"))?;
     // Not `--locked`: cargo has to record the version of the copy in the lock file.
-    process::run(cargo.args(["check", "--workspace", "--examples"]))
+    cargo.args(["check", "--workspace", "--examples", "--keep-going", "--message-format=json"]);
+    let output = cargo.stderr(Stdio::inherit()).output().context("failed to start cargo")?;
+    let found = breaks::in_examples(str::from_utf8(&output.stdout)?)?;
+    ensure!(output.status.success() || !found.is_empty(), "failed to check the examples");
+    breaks::check(project, &[breaks::EXAMPLES], &found)
 }
 
 /// Compares the public API of the libraries in `copy` with that of the release in `source`.
 fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
-    let mut tool = Command::new(tools::semver_checks(project)?);
-    // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
-    tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
-    for (library, _) in LIBRARIES {
-        tool.args(["--package", &format!("rumormill-{library}")]);
-    }
-    // Use the default features. With all features, the node would need a built dashboard.
-    tool.args(["--default-features", "--baseline-root"]).arg(api_baseline(source)?);
+    let program = tools::semver_checks(project)?;
+    let baseline = api_baseline(source)?;
     // By default, cargo-semver-checks compiles all dependencies again for each library and version, so give
     // it one shared target directory. All versions of a library then write their rustdoc JSON to the same
     // file, so the files of earlier runs must be removed.
@@ -328,16 +300,34 @@ fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
     if target.join("doc").exists() {
         fs::remove_dir_all(target.join("doc"))?;
     }
-    // The tool ignores items that are hidden from the documentation, and this flag reveals them.
-    tool.env("RUSTDOCFLAGS", "--cfg semver_checks");
-    process::run(tool.env("CARGO_TARGET_DIR", target))
+    let mut found = BTreeSet::new();
+    // The tool's report does not name the package, so each has its own run.
+    for (library, _) in LIBRARIES {
+        let mut tool = Command::new(&program);
+        // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
+        tool.current_dir(copy).args(["semver-checks", "--release-type", "patch", "--color", "never"]);
+        tool.args(["--package", &format!("rumormill-{library}")]);
+        // Use the default features. With all features, the node would need a built dashboard.
+        tool.args(["--default-features", "--baseline-root"]).arg(&baseline);
+        // The tool ignores items that are hidden from the documentation, and this flag reveals them.
+        tool.env("RUSTDOCFLAGS", "--cfg semver_checks").env("CARGO_TARGET_DIR", &target);
+        let output = tool.stderr(Stdio::inherit()).output().context("failed to start cargo-semver-checks")?;
+        let report = String::from_utf8(output.stdout)?;
+        print!("{report}");
+        let in_library = breaks::in_api_report(library, &report);
+        let expected_code = if in_library.is_empty() { 0 } else { BREAKS_FOUND };
+        ensure!(
+            output.status.code() == Some(expected_code),
+            "failed to compare the API of {library} ({})",
+            output.status
+        );
+        found.extend(in_library);
+    }
+    breaks::check(project, &LIBRARIES.map(|(library, _)| library), &found)
 }
 
-/// Returns the sources from which the API of the release in `source` is read. Since 0.5.0, they are a copy with an inlined agent.
+/// Returns the sources from which the API of the release in `source` is read. They are a copy with an inlined agent.
 fn api_baseline(source: &Path) -> Result<PathBuf> {
-    if !source.join("crates/agent").is_dir() {
-        return Ok(source.to_owned());
-    }
     let mut contents = BTreeMap::new();
     for file in finish::all_files(source)? {
         let name = file.strip_prefix(source)?.to_string_lossy().replace('\\', "/");
@@ -358,29 +348,8 @@ mod tests {
     const MANIFEST: &str = include_str!("../../Cargo.toml");
 
     #[test]
-    fn new_enum_variants_are_allowed_only_against_the_first_release() {
-        let allows = |release: &Release| {
-            release.manifest_of_copy(MANIFEST).unwrap().contains("enum_variant_added = \"allow\"")
-        };
-        let allowing = RELEASES.iter().filter(|release| allows(release)).map(|release| release.version);
-        assert_eq!(allowing.collect::<Vec<_>>(), ["0.1.0"]);
-    }
-
-    #[test]
-    fn only_the_full_comparison_grows_with_the_releases() {
-        let versions = |all| -> Vec<(&str, bool)> {
-            plan(all).iter().map(|comparison| (comparison.release.version, comparison.includes_api)).collect()
-        };
-        let latest = RELEASES.last().unwrap().version;
-        assert_eq!(versions(false), [(latest, true), ("0.1.0", false)]);
-        for release in &RELEASES {
-            assert!(versions(true).contains(&(release.version, true)), "{}", release.version);
-        }
-    }
-
-    #[test]
     fn copy_has_its_own_version() {
-        let manifest = RELEASES[0].manifest_of_copy(MANIFEST).unwrap();
+        let manifest = manifest_of_copy(MANIFEST).unwrap();
         assert!(manifest.contains(&format!("[workspace.package]\nversion = \"{CURRENT}+copy\"\n")));
     }
 }

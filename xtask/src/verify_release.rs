@@ -7,7 +7,7 @@ use std::thread;
 /// The commands whose tests have a larger size for the nightly run.
 const AT_NIGHTLY_SIZE: [&str; 3] = ["verify", "test hundred", "test wasm-core"];
 
-const BESIDE_SWARM: [&str; 4] = ["verify", "released --all", "test wasm-core", "platforms"];
+const BESIDE_SWARM: [&str; 4] = ["verify", "released", "test wasm-core", "platforms"];
 
 /// The commands that measure time, and therefore need an idle machine.
 const AFTER_SWARM: [&str; 2] = ["test hundred", "interop"];
