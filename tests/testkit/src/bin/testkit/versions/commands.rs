@@ -93,6 +93,8 @@ const COMMANDS: &[&str] = &[
     "held dismiss",
 ];
 
+const FLEET_KEY: &str = "fleet.key";
+
 /// Fields whose values are deterministic.
 const DETERMINISTIC_FIELDS: [&str; 9] =
     ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
@@ -133,8 +135,9 @@ fn run_all(directory: &str, client: &Binary, nodes: &Binary) -> anyhow::Result<C
     // `keyring` must show the same key in each run.
     fs::create_dir_all(home.join("rumormill"))?;
     fs::copy(cluster_key, key_file(client))?;
-    let node = start_hub(nodes)?;
-    let other = Node::start(nodes, "other", &[])?;
+    nodes.run(&format!("keygen --fleet-key-file {}", home.join(FLEET_KEY).display()))?;
+    let node = start_hub(nodes, "asked")?;
+    let other = start_hub(nodes, "other")?;
     let token = client.run("token --role write")?;
     let backup = client.home().join("asked.jsonl");
     fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
@@ -170,11 +173,11 @@ fn run_all(directory: &str, client: &Binary, nodes: &Binary) -> anyhow::Result<C
     Ok(CommandResults(results))
 }
 
-/// Starts a node with a fleet key.
-fn start_hub(binary: &Binary) -> anyhow::Result<Node> {
-    let fleet_key = binary.home().join("fleet.key");
-    binary.run(&format!("keygen --fleet-key-file {}", fleet_key.display()))?;
-    Node::start(binary, "asked", &["--fleet-key-file", &fleet_key.display().to_string()])
+/// Starts a node with a fleet key and a data directory.
+fn start_hub(binary: &Binary, name: &str) -> anyhow::Result<Node> {
+    let fleet_key = binary.home().join(FLEET_KEY).display().to_string();
+    let data = binary.home().join(name).display().to_string();
+    Node::start(binary, name, &["--fleet-key-file", &fleet_key, "--data-dir", &data])
 }
 
 /// Runs `watch` until it reports a change.
