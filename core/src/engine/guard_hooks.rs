@@ -1,9 +1,10 @@
-//! The calls with which the agent keeps old data out of a rebuilt cluster. It inspects links before the engine does.
+//! The calls with which the agent keeps old data out of a rebuilt cluster, and other clusters out of its own. It
+//! inspects links before the engine does.
 //!
 //! These methods are internal, and are not covered by the compatibility promise.
 
 use super::Engine;
-use crate::id::LinkId;
+use crate::id::{Address, LinkId};
 use crate::state::State;
 use crate::store::Store;
 use crate::sync::Repairs;
@@ -17,6 +18,45 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn set_epoch_id(&mut self, id: u32) {
         self.epoch_id = Some(id);
+    }
+
+    /// Sets the hash of the cluster's identity that further handshakes announce. See [`Hello::compares_identities`].
+    #[doc(hidden)]
+    pub fn set_cluster_fingerprint(&mut self, fingerprint: u32) {
+        self.cluster_fingerprint = Some(fingerprint);
+    }
+
+    /// Returns the seed to which this node has dialled the link.
+    #[doc(hidden)]
+    pub fn dialled_seed(&self, link: LinkId) -> Option<&Address> {
+        match self.links.get(link)?.target.as_ref()? {
+            DialTarget::Seed(address) => Some(address),
+            DialTarget::Peer(_) => None,
+        }
+    }
+
+    /// Returns the seeds that have not responded, and are not members either. Saved contacts do not count.
+    #[doc(hidden)]
+    pub fn unanswered_seeds(&self) -> Vec<Address> {
+        let unanswered = self.other_seeds().filter(|seed| self.found_at(seed).is_none());
+        unanswered.filter(|seed| !self.is_member_address(seed)).cloned().collect()
+    }
+
+    /// Returns `true` if a seed may still lead to a cluster whose data this node has not received.
+    #[doc(hidden)]
+    pub fn may_find_cluster_at_seeds(&self) -> bool {
+        self.other_seeds().next().is_some()
+            && (self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
+    }
+
+    fn other_seeds(&self) -> impl Iterator<Item = &Address> {
+        self.seeds.configured_addresses().filter(|seed| Some(*seed) != self.config.address.as_ref())
+    }
+
+    /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.
+    #[doc(hidden)]
+    pub fn was_saved_contact(&self, address: &Address) -> bool {
+        self.cluster_merge_detection.addresses_before_restart.contains(address)
     }
 
     /// Returns `false` if either end of the link has dialled a member, and has reached another node.
@@ -51,6 +91,12 @@ impl Engine<Store> {
     #[doc(hidden)]
     pub fn set_store_annotation(&mut self, annotation: Vec<u8>) {
         self.state.set_annotation(annotation);
+    }
+
+    /// Sets the store's [cluster record](Store::cluster_record).
+    #[doc(hidden)]
+    pub fn set_cluster_record(&mut self, record: Vec<u8>) {
+        self.state.set_cluster_record(record);
     }
 
     /// Replaces the store with one that began as its [empty replica](Store::empty_replica), and returns the previous

@@ -150,6 +150,8 @@ pub struct Engine<S: State> {
     batch_size: BatchSize,
     /// `None` if the driver does not compare epochs.
     epoch_id: Option<u32>,
+    /// `None` if the driver does not compare the identities of clusters.
+    cluster_fingerprint: Option<u32>,
     /// When this node last refuted suspicions that it could not receive.
     last_blind_refutation_at: Instant,
     /// The lost member that the current round is trying to reach.
@@ -243,6 +245,7 @@ impl<S: State> Engine<S> {
             ack_limit: AckLimit::default(),
             batch_size: BatchSize::default(),
             epoch_id: None,
+            cluster_fingerprint: None,
             last_blind_refutation_at: now,
             probed_lost_member: None,
             last_down_records_response: None,

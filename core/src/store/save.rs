@@ -63,7 +63,7 @@ impl UnsavedChanges {
     }
 }
 
-/// The storage key of the record that contains the hybrid logical clock and the annotation.
+/// The storage key of the record that contains the hybrid logical clock, the annotation and the cluster record.
 const CLOCK: u8 = 0;
 /// The first byte of the storage key of a writer's causal context. The writer's local index follows.
 const WRITER: u8 = 1;
@@ -135,6 +135,19 @@ impl Store {
         self.unsaved.has_annotation_changed = true;
     }
 
+    /// Like [`annotation`](Self::annotation), for the identity of the node's cluster.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn cluster_record(&self) -> &[u8] {
+        &self.cluster_record
+    }
+
+    pub(crate) fn set_cluster_record(&mut self, record: Vec<u8>) {
+        self.cluster_record = record;
+        self.unsaved.has_annotation_changed = true;
+    }
+
     /// Makes the next save replace the saved records of `previous` with those of this store.
     pub(super) fn inherit_saved_records(&mut self, previous: &mut Self) {
         self.unsaved = core::mem::take(&mut previous.unsaved);
@@ -197,6 +210,10 @@ impl Store {
     }
 
     fn clock_record(&self) -> Saved {
+        if !self.cluster_record.is_empty() {
+            // Releases before 0.8.0 ignore the last field.
+            return encode_record(CLOCK, &[], Some(&(self.clock, &self.annotation, &self.cluster_record)));
+        }
         if self.annotation.is_empty() {
             return encode_record(CLOCK, &[], Some(&self.clock));
         }
@@ -248,7 +265,11 @@ impl Store {
                 let (clock, rest): (Hlc, _) = postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
                 self.clock = clock;
                 if !rest.is_empty() {
-                    self.annotation = decode(rest)?;
+                    let (annotation, rest) = postcard::take_from_bytes(rest).map_err(|_| DecodeError)?;
+                    self.annotation = annotation;
+                    if !rest.is_empty() {
+                        self.cluster_record = decode(rest)?;
+                    }
                 }
             }
             WRITER => {

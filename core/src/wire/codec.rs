@@ -55,6 +55,19 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     }
 }
 
+/// Encodes a binary handshake, followed by the fingerprint of the sender's cluster.
+pub(crate) fn encode_hello_with_fingerprint(hello: &Hello, fingerprint: u32) -> Bytes {
+    record::encode(&(hello, fingerprint)).into()
+}
+
+/// Returns the fingerprint that follows a binary handshake, or 0 if there is none. See [`Hello::compares_identities`].
+///
+/// This function is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+pub fn decode_cluster_fingerprint(hello: &[u8]) -> u32 {
+    record::decode_with_trailer::<Hello, u32>(hello).map_or(0, |(_, fingerprint)| fingerprint)
+}
+
 /// Encodes a frame: its number, followed by the message's type, length and body.
 ///
 /// # Panics

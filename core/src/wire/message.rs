@@ -81,6 +81,9 @@ pub(crate) const DIGEST_PATCHES: u64 = 65_536;
 /// Feature bit in a [`Hello`]: the upper 32 bits are the ID of the sender's epoch, or 0 if it has none.
 const EPOCHS: u64 = 131_072;
 
+/// Feature bit in a [`Hello`]: see [`Hello::compares_identities`].
+pub(crate) const IDENTITIES: u64 = 262_144;
+
 pub(crate) fn epoch_features(epoch_id: Option<u32>) -> u64 {
     epoch_id.map_or(0, |id| EPOCHS | u64::from(id) << 32)
 }
@@ -130,6 +133,14 @@ impl Hello {
     #[doc(hidden)]
     pub fn epoch_id(&self) -> Option<u32> {
         (self.features & EPOCHS != 0).then_some((self.features >> 32) as u32)
+    }
+
+    /// Returns `true` if the sender refuses peers of other clusters. A fingerprint of its cluster then follows the handshake.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn compares_identities(&self) -> bool {
+        self.features & IDENTITIES != 0
     }
 }
 

@@ -12,17 +12,19 @@ mod patch;
 
 pub use close::{CloseCode, CloseReason};
 pub use codec::Codec;
+#[doc(hidden)]
+pub use codec::decode_cluster_fingerprint;
 pub(crate) use codec::{
-    Extended, decode_with_extensions, encode_unknown_message, encode_with_extensions,
-    encode_with_unknown_field,
+    Extended, decode_with_extensions, encode_hello_with_fingerprint, encode_unknown_message,
+    encode_with_extensions, encode_with_unknown_field,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
     ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DIGEST_PATCHES, DOWN_RECORDS, DependencyRequest,
-    DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS,
-    OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
+    DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, IDENTITIES, INSTANCES, NOTES, ORIGIN_MAX,
+    ORIGINS, OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, StatusReport, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -34,6 +34,7 @@ pub mod leaf_hub;
 pub mod leaf_uplink;
 pub mod installer;
 pub mod backup;
+pub mod identity;
 pub mod rebuild;
 mod incidents;
 mod diagnosis;

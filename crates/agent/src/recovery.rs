@@ -4,6 +4,7 @@ use crate::files::Files;
 use crate::history::load::open_history;
 use crate::history::recorder::History;
 use crate::history::{HistorySaver, HistorySettings};
+use crate::identity::check_stored_identity;
 use crate::rebuild::{CopySaver, check_stored_epoch};
 use crate::rollouts::RolloutStartMarks;
 use crate::services::{SavedInstances, ServiceRegistry};
@@ -54,7 +55,7 @@ impl Recovered {
     /// Reads the files that belong to `store`, and rewrites the history file. Blocks on `files`.
     ///
     /// # Errors
-    /// Fails if the store's epoch or the saved instances cannot be read.
+    /// Fails if the store's epoch, its cluster's identity or the saved instances cannot be read.
     pub fn open(
         store: Store,
         files: Arc<dyn Files>,
@@ -62,6 +63,7 @@ impl Recovered {
         now: Instant,
     ) -> io::Result<(Self, Savers)> {
         check_stored_epoch(store.annotation())?;
+        check_stored_identity(store.cluster_record())?;
         let (instances, registry) = SavedInstances::open(files.clone(), store.unix(now), now)?;
         let mut recovered = Self::with_history(store, Some(&*files), settings, now);
         recovered.registry = registry;

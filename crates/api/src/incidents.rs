@@ -31,8 +31,8 @@ pub struct IncidentView {
     /// data`, which is not a valid service name.
     pub service: Option<String>,
     /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, `merged` for a merge,
-    /// `disk-fault` for the service `data directory`, `held` for the service `old data`, and `disconnected` for a leaf's
-    /// service `hub connection`.
+    /// `disk-fault` for the service `data directory`, `held` for the service `old data`, `refused` for the service
+    /// `other cluster`, and `disconnected` for a leaf's service `hub connection`.
     pub state: String,
     /// The latest connection error for a member, the latest reason that a service reported, or a description
     /// of the merge. Empty if unknown.

@@ -4,11 +4,12 @@ use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::client::{Client, ClientError};
 use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
 use crate::runtime::discovery;
+use rumormill_agent::identity::Refusal;
 use rumormill_agent::observe::{QueryError, member_address};
 use rumormill_agent::request::Forget;
 use rumormill_agent::{ForgetNodeError, Stopped, convert};
 use rumormill_api::{MemberView, Role};
-use rumormill_core::NodeId;
+use rumormill_core::{Address, NodeId};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -44,6 +45,15 @@ pub enum JoinError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+    /// The other node belongs to another cluster, and both clusters have data. See [`NodeHandle::merge_with`].
+    #[error(
+        "{peer} belongs to another cluster, and both clusters have data; check the address, or restart this node without its \
+         data, or merge the clusters with `rumormill join URL --merge` or `NodeHandle::merge_with`"
+    )]
+    OtherCluster {
+        /// The name of the other node.
+        peer: NodeId,
+    },
 }
 
 /// The reason that a request to another member's HTTP API failed.
@@ -72,8 +82,23 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails if the address is invalid, cannot be resolved or is this node's own, if the seed could not reach
-    /// this node, or if this node has stopped.
+    /// this node, if it belongs to another cluster and both clusters have data, or if this node has stopped.
     pub async fn join(&self, url: &str) -> Result<Option<NodeId>, JoinError> {
+        self.join_or_merge(url, false).await
+    }
+
+    /// Like [`join`](Self::join), but also merges two clusters that both have data. If a register exists in both, the later
+    /// value wins. A merge applies to all nodes of both clusters, and cannot be undone.
+    ///
+    /// The permission to merge ends after 15 s, so repeat the call if it returns `None`.
+    ///
+    /// # Errors
+    /// Fails as `join` does, except that it accepts another cluster.
+    pub async fn merge_with(&self, url: &str) -> Result<Option<NodeId>, JoinError> {
+        self.join_or_merge(url, true).await
+    }
+
+    async fn join_or_merge(&self, url: &str, is_merge: bool) -> Result<Option<NodeId>, JoinError> {
         if self.is_leaf() {
             return Err(JoinError::Leaf);
         }
@@ -89,9 +114,16 @@ impl NodeHandle {
             check_reachable_from_seeds(&self.0.advertised_address, &seeds)?;
         }
         let addresses = seeds.clone();
-        self.call_agent(move |agent, now| agent.join(addresses, now)).await?;
+        let start = self.call_agent(move |agent, now| {
+            let mut new_seeds = addresses.clone();
+            new_seeds.retain(|address| !agent.engine().is_seed(address));
+            agent.join(addresses, is_merge, now);
+            new_seeds
+        });
+        let new_seeds = start.await?;
         let found = async {
             loop {
+                self.check_join_refusal(seeds.clone(), new_seeds.clone()).await?;
                 let addresses = seeds.clone();
                 let found = self.call_driver(move |driver| {
                     addresses.iter().find_map(|address| driver.engine().found_at(address)).cloned()
@@ -104,6 +136,22 @@ impl NodeHandle {
             }
         };
         timeout(JOIN_TIMEOUT, found).await.unwrap_or(Ok(None))
+    }
+
+    /// Fails if the join of `seeds` has led to another cluster. The node then stops dialling those that were `new_seeds`.
+    async fn check_join_refusal(
+        &self,
+        seeds: Vec<Address>,
+        new_seeds: Vec<Address>,
+    ) -> Result<(), JoinError> {
+        let check = self.call_agent(move |agent, now| {
+            let Some(Refusal { peer, .. }) = agent.join_refusal(&seeds).cloned() else { return Ok(()) };
+            for seed in &new_seeds {
+                agent.engine_mut(now).forget_seed(seed);
+            }
+            Err(JoinError::OtherCluster { peer })
+        });
+        check.await?
     }
 
     /// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as

@@ -249,6 +249,9 @@ impl From<JoinError> for Failure {
             error @ JoinError::OutOfReach(_) => {
                 problem(StatusCode::CONFLICT, "out-of-reach", "Node not reachable", error.to_string())
             }
+            error @ JoinError::OtherCluster { .. } => {
+                problem(StatusCode::CONFLICT, "other-cluster", "Another cluster", error.to_string())
+            }
             error @ JoinError::Leaf => leaf_error(error),
             JoinError::Stopped(error) => error.into(),
         }

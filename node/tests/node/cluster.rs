@@ -342,35 +342,59 @@ async fn partition_heals_after_forget_ms_without_a_live_seed() {
     holds(&nodes[1], nodes[0].id(), Status::Alive).await;
 }
 
-/// Returns the node's incidents that report a merge of two clusters.
-async fn merge_incidents(node: &NodeHandle) -> Vec<serde_json::Value> {
+/// Returns the reason of the node's open incident about another cluster.
+async fn refusal(node: &NodeHandle) -> Option<String> {
     let list = request(node, "GET", "/api/v1/incidents", &[], "").await.json();
-    let incidents = list["incidents"].as_array().expect("an array");
-    incidents.iter().filter(|incident| incident["state"] == "merged").cloned().collect()
+    let mut incidents = list["incidents"].as_array().expect("an array").iter();
+    let open = incidents.find(|incident| incident["state"] == "refused" && incident["until_us"].is_null())?;
+    Some(open["reason"].as_str().expect("a reason").to_owned())
+}
+
+/// Starts a node without seeds, which is a cluster of its own because it has a value of `db`.
+async fn cluster_with_data(name: &str, db: &str) -> NodeHandle {
+    let node = node(name).start().await.expect("start");
+    node.set("db", db).await.expect("set");
+    node
 }
 
 #[tokio::test]
-async fn joining_two_clusters_with_data_opens_an_incident_on_every_node() {
-    let production = node("production").start().await.expect("start");
-    let staging = node("staging").start().await.expect("start");
-    production.set("db", "production").await.expect("set");
-    staging.set("db", "staging").await.expect("set");
-
+async fn clusters_with_data_merge_only_on_request() {
+    let production = cluster_with_data("production", "production").await;
+    let staging = cluster_with_data("staging", "staging").await;
     let replica = node("replica").join(production.url()).start().await.expect("start");
     all_read(std::slice::from_ref(&replica), "db", &json!("production")).await;
-    for node in [&production, &replica] {
-        assert!(merge_incidents(node).await.is_empty(), "an ordinary join is not a merge");
-    }
 
-    let bridge = node("bridge").join(production.url()).join(staging.url()).start().await.expect("start");
-    let nodes = [production, staging, replica, bridge];
-    all_equal(&nodes).await;
-    for node in &nodes {
-        let incidents = until(&format!("a merge incident on {}", node.id()), async || {
-            Some(merge_incidents(node).await).filter(|incidents| !incidents.is_empty())
-        })
-        .await;
-        assert_eq!(incidents.len(), 1, "{incidents:?}");
-        assert!(incidents[0]["until_us"].is_null(), "the incident is open: {incidents:?}");
+    let refused = staging.join(&replica.url()).await;
+    assert_eq!(refused, Err(JoinError::OtherCluster { peer: replica.id().clone() }));
+    let body = json!({"url": staging.url()}).to_string();
+    let problem = request(&production, "POST", "/api/v1/join", &[], &body).await.json();
+    assert_eq!(problem["status"], 409, "{problem}");
+    for node in [&replica, &staging] {
+        let reason = until("the incident", async || refusal(node).await).await;
+        assert!(reason.contains("--merge"), "{reason}");
     }
+    assert_eq!(staging.members().await.expect("the node is running").len(), 1);
+    assert_eq!(replica.members().await.expect("the node is running").len(), 2);
+    all_read(&[production.clone(), replica.clone()], "db", &json!("production")).await;
+
+    let merged = request(&production, "POST", "/api/v1/join?merge=true", &[], &body).await.json();
+    assert_eq!(merged["found"], "staging");
+    let nodes = [production, staging, replica];
+    all_read(&nodes, "db", &json!("staging")).await;
+    for node in &nodes {
+        until("the end of the incident", async || refusal(node).await.is_none().then_some(())).await;
+    }
+}
+
+#[tokio::test]
+async fn clusters_that_share_a_name_refuse_each_other() {
+    let production = cluster_with_data("a", "production").await;
+    let staging = cluster_with_data("a", "staging").await;
+    let replica = node("b").join(staging.url()).start().await.expect("start");
+    all_read(std::slice::from_ref(&replica), "db", &json!("staging")).await;
+    for node in [&staging, &replica] {
+        let refused = node.join(&production.url()).await;
+        assert_eq!(refused, Err(JoinError::OtherCluster { peer: production.id().clone() }));
+    }
+    all_read(&[production], "db", &json!("production")).await;
 }

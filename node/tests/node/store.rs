@@ -46,7 +46,7 @@ async fn concurrent_puts_are_kept_until_overwritten() {
     let nodes = [node("m1").start().await.expect("start"), node("m2").start().await.expect("start")];
     nodes[0].set_multi_value("who", "a").await.expect("put");
     nodes[1].set_multi_value("who", "b").await.expect("put");
-    nodes[0].join(&nodes[1].url()).await.expect("an address");
+    nodes[0].merge_with(&nodes[1].url()).await.expect("an address");
     for node in &nodes {
         until("both values", async || {
             let values = read(node, "who").await?.value;

@@ -33,6 +33,7 @@ impl<S: State> Engine<S> {
         };
         let codec = link.codec;
         let record = self.membership.own().clone();
+        let fingerprint = self.cluster_fingerprint.filter(|_| codec == Codec::Postcard);
         let hello = Hello {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.cluster.clone(),
@@ -48,6 +49,7 @@ impl<S: State> Engine<S> {
                 | wire::RECEIPTS
                 | wire::DIGEST_PATCHES
                 | if codec == Codec::Postcard { wire::epoch_features(self.epoch_id) } else { 0 }
+                | if fingerprint.is_some() { wire::IDENTITIES } else { 0 }
                 | if self.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
@@ -61,7 +63,11 @@ impl<S: State> Engine<S> {
             to: to.clone(),
         };
         let greeting = (0, MessageKind::Hello, 0, Cause::Greeting);
-        self.send_frame(id, to.as_ref(), greeting, wire::encode_hello(&hello, codec));
+        let frame = match fingerprint {
+            Some(fingerprint) => wire::encode_hello_with_fingerprint(&hello, fingerprint),
+            None => wire::encode_hello(&hello, codec),
+        };
+        self.send_frame(id, to.as_ref(), greeting, frame);
     }
 
     pub(in crate::engine) fn on_hello(

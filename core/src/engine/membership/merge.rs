@@ -1,6 +1,6 @@
 //! Detects that two clusters which both have data are being merged, usually by a wrong join address.
 //!
-//! A cluster has no stored identity, but every store remembers all writers that it has ever seen. The
+//! The engine stores no identity of its cluster, but every store remembers all writers that it has ever seen. The
 //! hashed names of the oldest writers are the node's *origin*. Nodes of one cluster have overlapping origins.
 //!
 //! Two clusters can only meet through a link between two nodes that do not know each other. On such a
@@ -9,8 +9,9 @@
 //! compares them with each other. The report is flooded, and every node emits
 //! [`Notice::ClustersMerged`]. The merge itself is not prevented.
 //!
-//! Disjoint writers also occur within one cluster, so two cases are excluded:
+//! Disjoint writers also occur within one cluster, so these cases are excluded:
 //!
+//! - The drivers of both nodes compare the identities of their clusters, and have admitted the link.
 //! - The peer is in the member list, was purged from it, or is a saved contact. This covers partitions and
 //!   restarts.
 //! - The node is still joining. Its origin then leaves out the writes that it has accepted since it started.
@@ -160,9 +161,11 @@ impl<S: State> Engine<S> {
 
     fn on_cluster_origin(&mut self, theirs: &ClusterOrigin, from: &NodeId) {
         let ours = &self.cluster_merge_detection.oldest_writer_hashes;
+        let is_admitted = self.cluster_fingerprint.is_some() && self.links.supports(from, wire::IDENTITIES);
         // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
         // with hashes that this node adopted from another peer.
-        if (!theirs.knows_receiver || self.cluster_merge_detection.has_adopted_peer_origin)
+        if !is_admitted
+            && (!theirs.knows_receiver || self.cluster_merge_detection.has_adopted_peer_origin)
             && !theirs.oldest_writer_hashes.iter().any(|writer| ours.contains(writer))
             && let (Some(a), Some(b)) = (ours.iter().min(), theirs.oldest_writer_hashes.iter().min())
         {

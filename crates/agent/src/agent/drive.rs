@@ -49,7 +49,11 @@ impl Agent {
     pub fn handle(&mut self, input: Input, now: Instant) {
         self.input_time.set(now);
         let was_held = self.guard.held_by().is_some();
+        let was_refusing = self.guard.refusal(now).is_some();
         self.guard.handle(input, &mut self.engine, now);
+        if self.guard.refusal(now).is_some() != was_refusing {
+            self.update_refusal_incident(now);
+        }
         // A discard can end a hold before the next round.
         if self.guard.held_by().is_some() != was_held {
             self.update_hold_incidents(now);
@@ -106,6 +110,7 @@ impl Agent {
     pub(crate) fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
         self.input_time.set(now);
         let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
+        self.guard.identity.save(&mut self.engine);
         UncommittedChanges { store: self.engine.save(), history, old_data_copies: self.old_data.take() }
     }
 
@@ -241,6 +246,9 @@ impl Agent {
             self.dial_back.on_key_changed(key, &self.engine);
             self.chunks.on_key_changed(key, from.is_none(), &mut self.engine, now);
         }
+        if let Event::Member { id, .. } = event {
+            self.guard.identity.on_member(id, &self.engine);
+        }
         self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
         self.deployment_incidents.on_event(event);
@@ -251,6 +259,7 @@ impl Agent {
             self.deployment_incidents.on_round(&self.engine, &self.fleet, now);
             self.guard.on_round(&mut self.engine, now);
             self.update_hold_incidents(now);
+            self.update_refusal_incident(now);
             self.advance_startup(now);
         }
     }

@@ -1,20 +1,28 @@
-//! The effects of holds and discards on the other features of the agent.
+//! The effects of holds, discards and refusals on the other features of the agent.
 
 use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
+use crate::identity::Refusal;
 use crate::leaf_hub::registers::carry_over_removals;
-use crate::rebuild::OldDataCopy;
+use crate::rebuild::{DeliberateJoin, OldDataCopy};
 use crate::tokens::carry_over_revocations;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::{Address, Instant, Store};
 
 impl Agent {
-    /// Joins the cluster of these seeds at an operator's request.
-    pub fn join(&mut self, seeds: Vec<Address>, now: Instant) {
-        self.guard.on_deliberate_join(seeds.clone(), now);
+    /// Joins the cluster of these seeds at an operator's request. `is_merge` permits a cluster that has other data.
+    pub fn join(&mut self, seeds: Vec<Address>, is_merge: bool, now: Instant) {
+        // The new seeds must not make the existing data look like that of a node that waits for them.
+        self.guard.identity.refresh(&mut self.engine);
+        self.guard.deliberate_join = Some(DeliberateJoin::new(seeds.clone(), is_merge, now));
         for seed in seeds {
             self.engine_mut(now).join_on_request(seed, now);
         }
+    }
+
+    /// Returns the refusal that has ended the latest [`join`](Self::join), if that was a join of these seeds.
+    pub fn join_refusal(&self, seeds: &[Address]) -> Option<&Refusal> {
+        self.guard.deliberate_join.as_ref()?.refusal_at(seeds)
     }
 
     pub fn held_view(&self) -> HeldView {
@@ -38,6 +46,16 @@ impl Agent {
         self.incidents.on_holds(
             self.engine.id(),
             &view,
+            self.engine.members(),
+            self.engine.state().unix(now),
+        );
+    }
+
+    pub(super) fn update_refusal_incident(&mut self, now: Instant) {
+        let reason = self.guard.refusal(now).map(Refusal::to_string);
+        self.incidents.on_refusal(
+            self.engine.id(),
+            reason.as_deref(),
             self.engine.members(),
             self.engine.state().unix(now),
         );

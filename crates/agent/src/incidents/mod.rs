@@ -1,5 +1,5 @@
 //! The incident history: one entry for each period in which a member or a service was unhealthy or this node's
-//! disk or uplink failed or a node was held back, and for each merge of two clusters.
+//! disk or uplink failed or a node was held back or refused, and for each merge of two clusters.
 //!
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
@@ -38,6 +38,9 @@ const UPLINK_SUBJECT: &str = "hub connection";
 
 /// The `service` of the incident of a held node, which need not be a member.
 const HELD_SUBJECT: &str = "old data";
+
+/// The `service` of the incident of a node that refuses a peer of another cluster.
+const REFUSAL_SUBJECT: &str = "other cluster";
 
 /// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
 const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
@@ -278,6 +281,17 @@ impl Incidents {
             members,
             now,
         );
+    }
+
+    /// Like [`on_disk_fault`](Self::on_disk_fault), for this node's refusal of another cluster.
+    pub(crate) fn on_refusal(
+        &mut self,
+        node: &NodeId,
+        reason: Option<&str>,
+        members: &Members,
+        now: Instant,
+    ) {
+        self.record_fault(IncidentSubject::service(node, REFUSAL_SUBJECT), "refused", reason, members, now);
     }
 
     fn record_fault(

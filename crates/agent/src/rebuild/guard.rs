@@ -1,27 +1,29 @@
-//! Passes the engine's frames only between nodes in the same epoch.
+//! Passes the engine's frames only between nodes in the same epoch and the same cluster.
 //!
 //! Each handshake carries the ID of its sender's epoch. If the IDs differ, or either epoch changes later, the link is paused and
 //! both ends send an offer. The node in the earlier epoch then decides, because only it knows its data. A node that enters an
-//! epoch pauses its other links in turn, so that an empty node never connects old data to the cluster.
+//! epoch pauses its other links in turn, so that an empty node never connects old data to the cluster. The same offers
+//! compare the nodes' identities, as `identities` describes.
 
 use super::admission::{Admission, admit, sample_keys};
 use super::epoch::Epoch;
 use super::hold::{Hold, NewerHub};
+use super::identities::LatestRefusal;
+use super::join::DeliberateJoin;
 use super::link::{GuardedLink, GuardedLinks, Stage, held_refusal};
 use super::message::{GuardFrame, HeldRecord, Offer, TransferMessage};
 use super::registers;
 use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::deploy::dial_back;
+use crate::identity::{Comparison, OwnIdentity};
 use crate::leaf_hub::registers::known_hubs;
 use crate::tokens::protect_revocations;
 use crate::write::is_active_member;
 use bytes::Bytes;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
-use rumormill_core::wire::{self, CloseReason, Message};
-use rumormill_core::{
-    Address, CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store,
-};
+use rumormill_core::wire::{self, CloseReason, Hello, Message};
+use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store};
 use tracing::{info, warn};
 
 const LOG_TARGET: &str = "rumormill_node::rebuild";
@@ -29,20 +31,12 @@ const LOG_TARGET: &str = "rumormill_node::rebuild";
 /// Time without progress after which a paused or transferring link is closed. A batch takes 8 s at 64 kbit/s.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time for which the links of an operator's `join` count as deliberate. The command waits for less.
-const JOIN_DURATION: Duration = Duration::from_secs(15);
-
-#[derive(Debug)]
-struct DeliberateJoin {
-    addresses: Vec<Address>,
-    links: Vec<LinkId>,
-    until: Instant,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct EpochGuard {
     epoch: Option<Epoch>,
-    links: GuardedLinks,
+    pub(crate) identity: OwnIdentity,
+    pub(super) latest_refusal: Option<LatestRefusal>,
+    pub(super) links: GuardedLinks,
     download: Option<Download>,
     /// The data that a finished download has replaced, until the agent takes it.
     pub(crate) replaced_store: Option<Store>,
@@ -53,14 +47,15 @@ pub(crate) struct EpochGuard {
     hold: Option<Hold>,
     /// The latest refusal by a side whose restore an operator has dismissed.
     dismissed_hold: Option<Hold>,
-    deliberate_join: Option<DeliberateJoin>,
+    pub(crate) deliberate_join: Option<DeliberateJoin>,
     /// The time of this process's first round.
     started_at: Option<Instant>,
 }
 
 impl EpochGuard {
     pub(crate) fn new(has_disk: bool, engine: &mut Engine<Store>) -> Self {
-        let guard = Self { epoch: Epoch::load(engine.state()), has_disk, ..Self::default() };
+        let identity = OwnIdentity::load(engine);
+        let guard = Self { epoch: Epoch::load(engine.state()), identity, has_disk, ..Self::default() };
         engine.set_epoch_id(guard.epoch_id());
         guard
     }
@@ -89,12 +84,6 @@ impl EpochGuard {
         registers::dismiss(hold.epoch_id, engine, now);
         self.dismissed_hold = Some(hold);
         true
-    }
-
-    /// Records that an operator is joining this node to these seeds.
-    pub(crate) fn on_deliberate_join(&mut self, addresses: Vec<Address>, now: Instant) {
-        self.deliberate_join =
-            Some(DeliberateJoin { addresses, links: Vec::new(), until: now + JOIN_DURATION });
     }
 
     pub(crate) fn held_by(&self) -> Option<&NodeId> {
@@ -177,14 +166,7 @@ impl EpochGuard {
             Output::Close { link, .. } => {
                 self.links.table.remove(link);
             }
-            Output::Dial { link, address } => {
-                if let Some(join) = &mut self.deliberate_join
-                    && join.addresses.contains(address)
-                {
-                    join.links.push(*link);
-                }
-            }
-            Output::Event(_) => {}
+            Output::Dial { .. } | Output::Event(_) => {}
         }
         Some(output)
     }
@@ -200,6 +182,8 @@ impl EpochGuard {
         if self.hold.is_none() {
             self.download = None;
         }
+        self.identity.refresh(engine);
+        self.announce_identity(engine, now);
         for id in self.links.ids() {
             match self.links.table[&id].stage {
                 Stage::Open => {}
@@ -243,7 +227,12 @@ impl EpochGuard {
             && engine.connects_intended_nodes(id, &hello)
         {
             link.peer_epoch_id = hello.epoch_id();
-            if self.links.update_stage(id, self.epoch_id(), now) {
+            if hello.compares_identities() && !is_own_hello(&hello, engine) {
+                self.identity.refresh(engine);
+                link.comparison =
+                    Some(Comparison::new(wire::decode_cluster_fingerprint(&frame), self.identity.get()));
+            }
+            if self.update_stage(id, now) {
                 self.send_offer(id, true, engine);
             }
         }
@@ -279,20 +268,27 @@ impl EpochGuard {
         let link = self.links.table.get_mut(&id).expect("the caller has found the link");
         link.is_deliberate_join |= offer.is_deliberate_join;
         link.peer_epoch_id = Some(offer.epoch.as_ref().map_or(0, |epoch| epoch.id));
+        if let Some(theirs) = &offer.introduction {
+            link.comparison.get_or_insert_default().on_introduction(theirs);
+        }
+        self.identity.refresh(engine);
         match &offer.epoch {
             Some(epoch) if epoch.is_later_than(self.epoch.as_ref()) => {
-                self.links.update_stage(id, self.epoch_id(), now);
-                self.on_later_epoch(id, epoch.clone(), offer, engine, now)
+                self.update_stage(id, now);
+                self.on_later_epoch(id, epoch.clone(), offer, engine, now)?;
             }
             _ => {
-                // The reply must precede the frames that have waited.
+                // A peer in an earlier epoch may still be held back.
+                if self.accepts(id, offer, engine, now)? && !self.is_ahead_of(offer) {
+                    self.adopt_identity(offer, engine);
+                }
                 if offer.requests_offer {
                     self.send_offer(id, false, engine);
                 }
-                self.links.update_stage(id, self.epoch_id(), now);
-                Ok(())
             }
         }
+        self.announce_identity(engine, now);
+        Ok(())
     }
 
     fn on_later_epoch(
@@ -305,16 +301,25 @@ impl EpochGuard {
     ) -> Result<(), CloseReason> {
         let node = engine.id().clone();
         let peer = &offer.node;
-        let is_deliberate_join = self.is_deliberate_join(id) && self.hold.is_none();
+        let is_deliberate_join = self.is_deliberate_join(id, engine) && self.hold.is_none();
         let admission = admit(&epoch, offer, engine.state(), self.epoch.as_ref(), is_deliberate_join);
         match admission {
-            Admission::Enter => self.enter(epoch, engine, now),
+            Admission::Enter => {
+                if self.accepts_later_epoch(id, offer, engine, now)? {
+                    self.adopt_identity(offer, engine);
+                    self.enter(epoch, engine, now);
+                }
+            }
             Admission::Merge => {
+                self.adopt_identity(offer, engine);
                 warn!(target: LOG_TARGET, %node, %peer, "merging this node's old data into the rebuilt cluster, as an operator has decided");
                 self.store_before_merge = Some(engine.state().clone());
                 self.enter(epoch, engine, now);
             }
-            Admission::Join => self.enter(epoch.extended_to(engine.state()), engine, now),
+            Admission::Join => {
+                self.adopt_identity(offer, engine);
+                self.enter(epoch.extended_to(engine.state()), engine, now);
+            }
             Admission::AwaitSample => {}
             Admission::Hold if registers::is_dismissed(epoch.id, engine.state()) => {
                 self.dismissed_hold = Some(Hold::new(offer, epoch.id, None, now));
@@ -332,6 +337,7 @@ impl EpochGuard {
                 if !is_discarding {
                     return Err(held_refusal());
                 }
+                self.adopt_identity(offer, engine);
                 let mut download = Download::new(epoch, id, self.download.take(), engine.state());
                 self.links.transfer(id, download.request(None), engine, now);
                 self.download = Some(download);
@@ -428,13 +434,22 @@ impl EpochGuard {
                 self.links.close(id, CloseReason::new(CloseCode::Idle, "the epoch has changed"), engine, now);
             } else if let Some(peer_epoch_id) = self.links.table[&id].peer_epoch_id {
                 self.send_offer(id, peer_epoch_id != epoch_id, engine);
-                self.links.update_stage(id, epoch_id, now);
+                self.update_stage(id, now);
             }
         }
     }
 
-    fn send_offer(&mut self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) {
-        let offer = self.offer(id, requests_offer, engine);
+    /// Opens or pauses a link. Returns `true` if it is paused.
+    pub(super) fn update_stage(&mut self, id: LinkId, now: Instant) -> bool {
+        self.links.update_stage(id, self.epoch_id(), self.identity.get(), now)
+    }
+
+    pub(super) fn send_offer(&mut self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) {
+        let mut offer = self.offer(id, requests_offer, engine);
+        if let Some(comparison) = self.links.comparison(id) {
+            let verdict = comparison.on_send(self.identity.get());
+            offer.introduction = Some(self.identity.introduction(id, verdict, engine));
+        }
         self.links.send(id, GuardFrame::Offer(Box::new(offer)));
     }
 
@@ -447,11 +462,12 @@ impl EpochGuard {
             epoch: self.epoch.clone(),
             decision: self.decision(engine.state()),
             requests_offer,
-            is_deliberate_join: self.has_dialled_for_join(id),
-            key_sample: self.is_deliberate_join(id).then(|| sample_keys(engine.state())),
+            is_deliberate_join: self.has_dialled_for_join(id, engine),
+            key_sample: self.is_deliberate_join(id, engine).then(|| sample_keys(engine.state())),
             held: None,
             is_discarding: false,
             has_hub: Some(has_hub),
+            introduction: None,
         }
     }
 
@@ -463,12 +479,23 @@ impl EpochGuard {
         self.epoch.as_ref().map_or(0, |epoch| epoch.id)
     }
 
-    /// Returns `true` if an operator has told either end of the link to join the other.
-    fn is_deliberate_join(&self, id: LinkId) -> bool {
-        self.has_dialled_for_join(id) || self.links.table.get(&id).is_some_and(|link| link.is_deliberate_join)
+    fn is_ahead_of(&self, offer: &Offer) -> bool {
+        self.epoch.as_ref().is_some_and(|epoch| epoch.is_later_than(offer.epoch.as_ref()))
     }
 
-    fn has_dialled_for_join(&self, id: LinkId) -> bool {
-        self.deliberate_join.as_ref().is_some_and(|join| join.links.contains(&id))
+    /// Returns `true` if an operator has told either end of the link to join the other.
+    fn is_deliberate_join(&self, id: LinkId, engine: &Engine<Store>) -> bool {
+        self.has_dialled_for_join(id, engine)
+            || self.links.table.get(&id).is_some_and(|link| link.is_deliberate_join)
     }
+
+    fn has_dialled_for_join(&self, id: LinkId, engine: &Engine<Store>) -> bool {
+        self.deliberate_join.as_ref().is_some_and(|join| join.has_dialled(id, engine))
+    }
+}
+
+/// Returns `true` if the node has dialled itself.
+fn is_own_hello(hello: &Hello, engine: &Engine<Store>) -> bool {
+    let config = engine.config();
+    hello.node == config.id && hello.generation == config.generation && hello.address == config.address
 }

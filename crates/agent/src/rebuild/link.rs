@@ -1,6 +1,7 @@
 //! The links as the guard sees them, and the queues between the driver and the engine.
 
 use super::message::{GuardFrame, TransferMessage};
+use crate::identity::{Comparison, Identity};
 use bytes::Bytes;
 use rumormill_core::wire::{CloseReason, FRAME_BYTES_MAX};
 use rumormill_core::{CloseCode, Duration, Engine, Input, Instant, LinkId, Output, Store};
@@ -22,6 +23,15 @@ pub(super) struct GuardedLink {
     pub(super) peer_epoch_id: Option<u32>,
     /// Number of the guard's frames that the driver has not reported as written.
     pub(super) unwritten_guard_frames: u32,
+    /// `None` unless the peer compares identities, which releases before 0.8.0 never do.
+    pub(super) comparison: Option<Comparison>,
+}
+
+impl GuardedLink {
+    /// Returns `true` unless the peer's identity keeps the link paused.
+    pub(super) fn agrees_with(&self, own: &Identity) -> bool {
+        self.comparison.as_ref().is_none_or(|comparison| comparison.is_agreed(own))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -29,7 +39,7 @@ pub(super) enum Stage {
     /// The engine's frames pass.
     #[default]
     Open,
-    /// The epochs differ, so the engine's frames wait in both directions.
+    /// The epochs or the identities differ, so the engine's frames wait in both directions.
     Paused(Pause),
     /// The engine has forgotten the link, which carries a transfer.
     Transferring { last_frame_at: Instant },
@@ -72,10 +82,26 @@ impl GuardedLinks {
         self.driver_outputs.push_back(Output::Send { link: id, frame: frame.encode() });
     }
 
-    /// Opens a link if its peer is in the epoch `own_id`, and otherwise pauses it. Returns `true` if it is paused.
-    pub(super) fn update_stage(&mut self, id: LinkId, own_id: u32, now: Instant) -> bool {
+    pub(super) fn comparison(&mut self, id: LinkId) -> Option<&mut Comparison> {
+        self.table.get_mut(&id)?.comparison.as_mut()
+    }
+
+    /// Returns `true` if a link is open to a peer that compares identities.
+    pub(super) fn has_open_comparison(&self) -> bool {
+        self.table.values().any(|link| link.comparison.is_some() && matches!(link.stage, Stage::Open))
+    }
+
+    /// Opens a link if its peer is in the epoch `own_id` and shares `identity`, and otherwise pauses it. Returns `true` if it is paused.
+    pub(super) fn update_stage(
+        &mut self,
+        id: LinkId,
+        own_id: u32,
+        identity: &Identity,
+        now: Instant,
+    ) -> bool {
         let Some(link) = self.table.get_mut(&id) else { return false };
-        let differs = link.peer_epoch_id.is_some_and(|peer_id| peer_id != own_id);
+        let differs =
+            link.peer_epoch_id.is_some_and(|peer_id| peer_id != own_id) || !link.agrees_with(identity);
         match &mut link.stage {
             Stage::Open if differs => {
                 let pause = Pause { since: now, received: Vec::new(), received_bytes: 0, unsent: Vec::new() };

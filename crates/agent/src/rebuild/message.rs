@@ -1,6 +1,7 @@
-//! The frames that two agents exchange about their epochs. They share a link with the frames of the engines.
+//! The frames that two agents exchange about their epochs and identities. They share a link with the frames of the engines.
 
 use super::epoch::Epoch;
+use crate::identity::Introduction;
 use bytes::Bytes;
 use rumormill_api::held::Decision;
 use rumormill_core::store::{Delta, SyncRequest};
@@ -15,10 +16,10 @@ const OFFER: [u8; 2] = [0, 254];
 /// The first bytes of a message of a transfer.
 const TRANSFER: [u8; 2] = [0, 253];
 
-/// Maximum size of an offer. One with the longest lists has about 18 kB.
+/// Maximum size of an offer. One with the longest lists has about 20 kB.
 const OFFER_BYTES_MAX: usize = 64 * 1024;
 
-/// The sender's epoch.
+/// The sender's epoch and identity.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Offer {
     pub(super) cluster: String,
@@ -38,6 +39,9 @@ pub(super) struct Offer {
     pub(super) is_discarding: bool,
     /// Whether a hub is running on the sender's side. Version 0.5.0 omits it.
     pub(super) has_hub: Option<bool>,
+    /// The sender's cluster. Releases before 0.8.0 omit it, and accept every cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) introduction: Option<Introduction>,
 }
 
 /// A cluster's record of a node that it holds back.

@@ -19,7 +19,9 @@ mod hold;
 mod replaced;
 mod admission;
 mod transfer;
+mod join;
 mod guard;
+mod identities;
 mod copy;
 
 pub(crate) use copy::OldDataCopies;
@@ -27,4 +29,5 @@ pub use copy::{CopySaver, OldDataCopy};
 pub(crate) use epoch::check_stored_epoch;
 pub(crate) use guard::EpochGuard;
 pub(crate) use hold::NewerHub;
+pub(crate) use join::DeliberateJoin;
 pub(crate) use registers::node_that_stops_updates;

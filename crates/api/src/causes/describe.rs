@@ -141,6 +141,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Held if nodes.len() == 1 => format!("{subject} {is} held back"),
         Cause::Held => format!("{subject} held back"),
         Cause::Uplink => format!("{subject} {is} not connected to a hub"),
+        Cause::Refusal => format!("{subject} refused another cluster"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
         Cause::Service(name) if !group.is_open() && has_recorded_outage(group) => past_outage(name, group),

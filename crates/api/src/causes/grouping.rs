@@ -68,6 +68,7 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
         State::DiskFault => Cause::Disk(node.clone()),
         State::Held => Cause::Held,
         State::Disconnected => Cause::Uplink,
+        State::Refused => Cause::Refusal,
         State::Left => Cause::Leave,
         State::Restarted => Cause::Restart,
         State::Maintenance if is_open && input.maintenance.iter().any(|entry| entry.node == *node) => {

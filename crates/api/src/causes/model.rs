@@ -117,6 +117,8 @@ pub enum State {
     Held,
     /// The node is a leaf without a connection to a hub.
     Disconnected,
+    /// The node refuses a peer of another cluster.
+    Refused,
 }
 
 impl State {
@@ -133,12 +135,13 @@ impl State {
             "disk fault",
             "held back",
             "disconnected",
+            "refused",
         ][self as usize]
     }
 
     /// Returns `true` for a state of a node that the lists of members and instances do not show.
     pub(super) fn is_only_recorded(self) -> bool {
-        matches!(self, Self::Merged | Self::DiskFault | Self::Held | Self::Disconnected)
+        matches!(self, Self::Merged | Self::DiskFault | Self::Held | Self::Disconnected | Self::Refused)
     }
 }
 
@@ -210,6 +213,8 @@ pub enum Cause {
     Rumor,
     /// A leaf has no connection to a hub.
     Uplink,
+    /// Nodes refuse peers of another cluster.
+    Refusal,
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.

@@ -142,6 +142,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         "disk-fault" => State::DiskFault,
         "held" => State::Held,
         "disconnected" => State::Disconnected,
+        "refused" => State::Refused,
         "left" => State::Left,
         _ if is_instant && view.then.as_deref() == Some("restarted") => State::Restarted,
         "suspect" => State::Suspect,

@@ -264,19 +264,30 @@ async fn revoke(
     Ok(Json(Extended::new(RevokeBody { token: token.to_string() }, extension)))
 }
 
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct JoinQuery {
+    /// Merge the two clusters, even if both have data.
+    #[serde(default)]
+    #[param(required = false)]
+    merge: bool,
+}
+
 /// Joins the cluster of another node.
 ///
 /// Waits up to 5 s for that node to respond.
-#[utoipa::path(post, path = "/join", tag = "cluster", request_body = JoinBody, responses(
+#[utoipa::path(post, path = "/join", tag = "cluster", request_body = JoinBody, params(JoinQuery), responses(
     (status = 200, description = "The other node responded", body = JoiningView),
     (status = 202, description = "There is no response yet, and the node keeps retrying", body = JoiningView),
+    (status = 409, description = "The other node belongs to another cluster and both clusters have data, or it is this node, or it cannot reach this node", body = Problem),
     (status = 502, description = "The host name could not be resolved", body = Problem),
 ))]
 async fn join(
     State(node): State<NodeHandle>,
+    QueryString(query): QueryString<JoinQuery>,
     Body(JoinBody { url }): Body<JoinBody>,
 ) -> Result<(StatusCode, Json<JoiningView>), Failure> {
-    let found = node.join(&url).await?;
+    let found = if query.merge { node.merge_with(&url).await? } else { node.join(&url).await? };
     let status = if found.is_some() { StatusCode::OK } else { StatusCode::ACCEPTED };
     Ok((status, Json(JoiningView { found })))
 }

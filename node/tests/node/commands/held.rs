@@ -308,3 +308,24 @@ fn empty_node_is_not_complete_while_a_held_node_has_no_disk() {
     run(&rebuilt, "held discard --yes");
     until("the decision", || probe(&empty, "/readyz?complete").ends_with("ready\n").then_some(()));
 }
+
+#[test]
+fn old_experiment_is_refused_until_join_merges_it() {
+    let directory = data_directory("refused-experiment");
+    let experiment = Process::start_with_data("test", "127.0.0.1:0", &directory, &[]);
+    let production = Process::start("production", "127.0.0.1:0", &[]);
+    run(&production, "set db production");
+    run(&experiment, "set db test");
+    flush(&experiment);
+    drop(experiment);
+
+    let experiment =
+        Process::start_with_data("test", "127.0.0.1:0", &directory, &["--join", &production.url]);
+    wait_for_status(&production, "production refused another cluster");
+    wait_for_status(&experiment, "--merge");
+    fails(&["join", &production.url, "--url", &experiment.url], 1, &["another cluster", "--merge"]);
+    assert_eq!(get(&production, "db").as_deref(), Some("production"));
+
+    run(&experiment, &format!("join {} --merge", production.url));
+    wait_for_value(&production, "db", "test");
+}

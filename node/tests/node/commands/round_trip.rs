@@ -23,7 +23,7 @@ fn send_all(fixture: &Fixture, method: &Method, path: &str, bodies: impl IntoIte
 
 /// Joins two nodes, and restores their backup twice into a third. Returns that node, and the messages of the first restore.
 fn merge_and_restore(left: &Fixture, right: &Fixture, name: &str) -> (Fixture, String) {
-    right.run(&format!("rumormill join {}", left.node.url));
+    right.run(&format!("rumormill join {} --merge", left.node.url));
     let hash_of = |fixture: &Fixture| fixture.node.request(&["status"])["store"]["hash"].take();
     until_within(Duration::from_secs(120), "the merge", || (hash_of(left) == hash_of(right)).then_some(()));
     left.run("rumormill backup --output all.jsonl");

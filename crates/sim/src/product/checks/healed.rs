@@ -137,8 +137,7 @@ impl Cluster {
     pub(crate) fn check_incidents(&mut self, node: usize) -> Result<(), String> {
         let mut open = BTreeSet::<Subject>::new();
         for incident in self.process_mut(node).agent.incidents().incidents {
-            // A merge of two clusters stays open for an hour.
-            if incident.base.until_us.is_none() && incident.base.state != "merged" {
+            if incident.base.until_us.is_none() {
                 open.insert((incident.base.node, incident.base.service));
             }
         }

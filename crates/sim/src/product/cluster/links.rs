@@ -5,6 +5,7 @@ use crate::network::{FrameMetadata, LinkEnd};
 use crate::product::site::Flaw;
 use crate::queue::{CloseCause, Scheduled};
 use bytes::Bytes;
+use rumormill_agent::identity::REFUSAL_REASON;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Codec, Input, LinkId};
@@ -28,7 +29,12 @@ impl Cluster {
     pub(super) fn close(&mut self, node: usize, id: LinkId, refusal: CloseReason) {
         if refusal.code == CloseCode::Cluster {
             self.log(node, format_args!("closes a link: {refusal}"));
-            self.has_held_node = true;
+            let is_refusal = refusal.reason == REFUSAL_REASON;
+            assert!(
+                !is_refusal || self.has_several_clusters,
+                "n{node} has refused a node of its own cluster"
+            );
+            self.has_held_node |= !is_refusal;
         }
         if let Some(end) = self.process_mut(node).tasks.links.remove(&id) {
             self.connections.close_end(end, Some(refusal), self.now, &mut self.queue);

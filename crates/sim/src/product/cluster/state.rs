@@ -54,6 +54,8 @@ pub(crate) struct Cluster {
     pub(crate) has_run_older_release: bool,
     /// Whether any node has been held back.
     pub(crate) has_held_node: bool,
+    /// Whether the machines form more than one cluster. Otherwise no node may ever refuse another.
+    pub(crate) has_several_clusters: bool,
     pub(crate) is_dns_down: bool,
     /// A hash of all frames and responses, with their times.
     pub(crate) trace_hash: u64,
@@ -81,6 +83,7 @@ impl Cluster {
             observer: RolloutObserver::new(options.command_duration),
             has_run_older_release: false,
             has_held_node: false,
+            has_several_clusters: false,
             is_dns_down: false,
             sites: BTreeMap::new(),
             deploy_observer: DeployObserver::default(),
@@ -104,9 +107,6 @@ impl Cluster {
 
     /// Starts a node, whose seeds are the running nodes. An outbound-only node knows all hubs, and so do the members of a cluster with leaves.
     pub(crate) fn start(&mut self, node: usize, release: Release) {
-        self.log(node, format_args!("starts as {release:?}"));
-        self.now = self.now + Duration::from_millis(1);
-        self.has_run_older_release |= release != Release::Current;
         let is_leaf = self.hosts[node].leaf.is_some();
         let members = (0..self.hosts.len()).filter(|other| !is_leaf && self.hosts[*other].leaf.is_none());
         let diallable = members.filter(|other| !self.hosts[*other].is_outbound_only);
@@ -116,10 +116,19 @@ impl Cluster {
         if let Some(site) = self.sites.get(&node) {
             seeds.retain(|seed| !site.uplink_peers.contains(seed));
         }
+        self.start_with_seeds(node, &seeds, release);
+    }
+
+    /// Starts a node with these seeds, unless it is a pod.
+    pub(crate) fn start_with_seeds(&mut self, node: usize, seeds: &[usize], release: Release) {
+        self.log(node, format_args!("starts as {release:?}, with the seeds {seeds:?}"));
+        self.now = self.now + Duration::from_millis(1);
+        self.has_run_older_release |= release != Release::Current;
+        let is_leaf = self.hosts[node].leaf.is_some();
         let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
         let seeds = match &discovery {
             Some(discovery) => discovery.name.seeds().to_vec(),
-            None => seeds.into_iter().map(address).collect(),
+            None => seeds.iter().copied().map(address).collect(),
         };
         self.hosts[node].start(node, seeds, release, &self.options, self.now);
         let hub_count = self.hub_count;

@@ -9,5 +9,6 @@ mod faulty_disks;
 mod rebuild;
 mod old_data;
 mod undecided;
+mod formation;
 
-pub(super) use run::{run_seed, run_undecided_seed};
+pub(super) use run::{run_formation_seed, run_seed, run_undecided_seed};

@@ -43,6 +43,13 @@ pub(crate) fn run_undecided_seed(seed: u64, is_verbose: bool) -> Outcome {
     Outcome { counts: run.counts, trace_hash: run.cluster.trace_hash }
 }
 
+/// Like [`run_seed`], for a cluster that forms under faults.
+pub(crate) fn run_formation_seed(seed: u64, is_verbose: bool) -> Outcome {
+    let mut run = Run::new(seed, 3, is_verbose);
+    run.form_cluster();
+    Outcome { counts: run.counts, trace_hash: run.cluster.trace_hash }
+}
+
 pub(super) fn contents_of(backup: &Backup) -> Contents {
     backup.keys.iter().map(|key| (key.name().to_owned(), key.first_line().value.0.get().to_owned())).collect()
 }

@@ -6,6 +6,7 @@ mod determinism;
 mod diagnosis;
 mod clocks;
 mod holds;
+mod merges;
 mod connections;
 mod leaves;
 mod admission;

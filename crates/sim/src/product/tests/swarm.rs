@@ -27,6 +27,7 @@ fn one_run_of_each_swarm_keeps_the_guarantees() {
         leaves::run_seed,
         fleet::run_seed,
         recovery::run_undecided_seed,
+        recovery::run_formation_seed,
         round_trip::run_seed,
     ] {
         assert!(!run_seed(0, false).counts.is_empty(), "the run did nothing");
@@ -80,6 +81,16 @@ fn undecided_hold_causes_no_outage() {
             "update stopped",
         ] {
             assert!(totals[name] > seed_count / 50, "too few of {name}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "second tier"]
+fn nodes_of_one_cluster_never_refuse_each_other() {
+    run_swarm(recovery::run_formation_seed, |totals, seed_count| {
+        for name in ["First", "FirstAndItself", "All", "Chain", "early write"] {
+            assert!(totals[name] > seed_count / 10, "too few of {name}");
         }
     });
 }

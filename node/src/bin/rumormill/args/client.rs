@@ -161,10 +161,15 @@ pub(crate) enum ClientCommand {
     #[command(after_help = "Examples:\n  rumormill leave --url http://10.0.0.2:7700")]
     Leave(TargetNode),
     /// Make a node join the cluster of another node
-    #[command(after_help = "Examples:\n  rumormill join http://10.0.0.2:7700")]
+    #[command(
+        after_help = "Examples:\n  rumormill join http://10.0.0.2:7700\n  rumormill join http://10.0.0.2:7700 --merge"
+    )]
     Join {
         /// URL of a node in the cluster to join
         other: String,
+        /// Merge the two clusters, even if both have data. Of two values of a key, the later one wins
+        #[arg(long)]
+        merge: bool,
         #[command(flatten)]
         target: TargetNode,
     },

@@ -89,7 +89,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Forget(args) => forget::run(&args).await,
         ClientCommand::Report(target) => print_cluster_diagnostics(&target).await,
         ClientCommand::Leave(target) => leave(&target).await,
-        ClientCommand::Join { other, target } => join(other, &target).await,
+        ClientCommand::Join { other, merge, target } => join(other, merge, &target).await,
     }
 }
 
@@ -359,11 +359,12 @@ async fn leave(target: &TargetNode) -> anyhow::Result<()> {
     if target.json { print_json(&status) } else { print(&format!("{node} has left '{cluster}'\n")) }
 }
 
-async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
+async fn join(other: String, is_merge: bool, target: &TargetNode) -> anyhow::Result<()> {
     warn_of_missing_port(&other);
     let body = JoinBody { url: other };
+    let path = if is_merge { "join?merge=true" } else { "join" };
     let joining: JoiningView =
-        client(target)?.send(Method::POST, "join", Some(&body)).await.map_err(explain_client_error)?;
+        client(target)?.send(Method::POST, path, Some(&body)).await.map_err(explain_client_error)?;
     if target.json {
         print_json(&joining)?;
     }
@@ -371,6 +372,10 @@ async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
     match joining.found {
         None if held::concerns_node(&client(target)?).await => Err(anyhow!(
             "the join through {url} has not succeeded: data from before a restore is held back; see `rumormill held --url {}`",
+            target.url
+        )),
+        None if is_merge => Err(anyhow!(
+            "the merge through {url} has not succeeded yet; the log of {} shows the cause; correct it, and repeat this command",
             target.url
         )),
         None => Err(anyhow!(
