@@ -71,7 +71,7 @@ impl UnsavedChanges {
     }
 }
 
-/// The storage key of the record that contains the hybrid logical clock, the annotation and the [`SyncRecord`].
+/// The storage key of the record that contains the hybrid logical clock, the annotation, the cluster record and the [`SyncRecord`].
 const CLOCK: u8 = 0;
 /// The first byte of the storage key of a writer's causal context. The writer's local index follows.
 const WRITER: u8 = 1;
@@ -152,6 +152,19 @@ impl Store {
         self.sync_record = record;
     }
 
+    /// Like [`annotation`](Self::annotation), for the identity of the node's cluster.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn cluster_record(&self) -> &[u8] {
+        &self.cluster_record
+    }
+
+    pub(crate) fn set_cluster_record(&mut self, record: Vec<u8>) {
+        self.cluster_record = record;
+        self.unsaved.has_clock_record_changed = true;
+    }
+
     /// Makes the next save replace the saved records of `previous` with those of this store.
     pub(super) fn inherit_saved_records(&mut self, previous: &mut Self) {
         self.unsaved = core::mem::take(&mut previous.unsaved);
@@ -214,9 +227,10 @@ impl Store {
     }
 
     fn clock_record(&self) -> Saved {
-        if let Some(record) = self.sync_record {
-            // 0.7.0 ignores the last field.
-            return encode_record(CLOCK, &[], Some(&(self.clock, &self.annotation, record)));
+        if self.sync_record.is_some() || !self.cluster_record.is_empty() {
+            // 0.7.0 ignores the last two fields.
+            let fields = (self.clock, &self.annotation, &self.cluster_record, self.sync_record);
+            return encode_record(CLOCK, &[], Some(&fields));
         }
         if self.annotation.is_empty() {
             return encode_record(CLOCK, &[], Some(&self.clock));
@@ -272,7 +286,7 @@ impl Store {
                     let (annotation, rest) = postcard::take_from_bytes(rest).map_err(|_| DecodeError)?;
                     self.annotation = annotation;
                     if !rest.is_empty() {
-                        self.sync_record = Some(decode(rest)?);
+                        (self.cluster_record, self.sync_record) = decode(rest)?;
                     }
                 }
             }
