@@ -292,7 +292,8 @@ impl FirstSync {
 
     fn on_compared(&mut self, peer: SyncPeer<'_>, writes: u64) {
         self.has_synced_source |= peer.first_sync_flag == SyncFlag::SYNCED;
-        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::WAITING;
+        // If this node has been synced, it may itself be the node for which the peer waits.
+        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::WAITING && !self.status.is_ready;
         self.best_compared_peer = self.best_compared_peer.max(if peer.is_leaving {
             ComparedPeerKind::Leaving
         } else {
