@@ -2,14 +2,14 @@
 #
 #   docker build -f deploy/Dockerfile -t rumormill .
 #   docker run --rm -v rumormill:/etc/rumormill rumormill keygen           # once per cluster
-#   docker run --rm -v rumormill:/etc/rumormill -p 7700:7700 rumormill run --advertise http://THIS-HOST:7700
+#   docker run -v rumormill:/etc/rumormill -v data:/var/lib/rumormill -p 7700:7700 rumormill run --advertise http://THIS-HOST:7700
 #
-# To keep data on disk, give each node its own volume: -v data:/var/lib/rumormill -e RUMORMILL_DATA_DIR=/var/lib/rumormill
+# Give each node its own volume for its data. Docker otherwise creates an anonymous one, which a new container does not find.
 #
 # A leaf needs no advertised address. Run `keygen` once on each leaf for its local key, and add its file to that volume:
 #
 #   docker run -v rumormill:/etc/rumormill -v data:/var/lib/rumormill -p 127.0.0.1:7700:7700 rumormill \
-#     run --leaf /etc/rumormill/leaf --data-dir /var/lib/rumormill
+#     run --leaf /etc/rumormill/leaf
 #
 # Commands in the container use the node's key: docker exec CONTAINER rumormill members
 #
@@ -33,7 +33,8 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill /var/lib/rumormill
 USER 65532:65532
 # `[::]` accepts both IPv4 and IPv6, and also works if the kernel has no IPv6.
-ENV RUMORMILL_LISTEN=[::]:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key
+ENV RUMORMILL_LISTEN=[::]:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key STATE_DIRECTORY=/var/lib/rumormill
+VOLUME /var/lib/rumormill
 EXPOSE 7700
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["rumormill", "status", "--json"]

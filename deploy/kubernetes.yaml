@@ -1,13 +1,21 @@
 # A cluster of five nodes in Kubernetes. They join through a headless service whose name resolves to all pods.
 #
 #   rumormill keygen --print | kubectl create secret generic rumormill --from-file=key=/dev/stdin
+#   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -keyout tls.key -out tls.crt \
+#     -subj /CN=rumormill-api -addext basicConstraints=CA:FALSE \
+#     -addext subjectAltName=DNS:rumormill-api,DNS:rumormill-api.default.svc,DNS:rumormill-api.default.svc.cluster.local
+#   kubectl create secret tls rumormill-tls --cert tls.crt --key tls.key
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl port-forward pod/rumormill-0 7700                    # keeps running; continue in another terminal
 #   kubectl exec rumormill-0 -- rumormill dashboard --no-open    # prints a single-use link, valid for one minute
 #   kubectl exec rumormill-0 -- rumormill members
 #
-# Clients connect to rumormill-api:7700, which forwards only to ready pods. They need the cluster key or a token, and the
-# network policy admits only pods with the label rumormill-client=true. If such a pod is in another namespace, that
+# In another namespace, replace `default` in the certificate's names. The pods reload a renewed certificate.
+#
+# Clients connect to https://rumormill-api:7700, which forwards only to ready pods, and verify it with tls.crt. They need
+# the cluster key or a token, which the pods do not accept over plain HTTP.
+#
+# The network policy admits only pods with the label rumormill-client=true. If such a pod is in another namespace, that
 # namespace needs the label too. This also applies to Prometheus.
 
 apiVersion: v1
@@ -54,7 +62,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
-        # Allows the node to read the secret.
+        # Allows the node to read the secrets and to write to its volume.
         fsGroup: 65532
         seccompProfile: { type: RuntimeDefault }
       containers:
@@ -80,12 +88,10 @@ spec:
               value: "true"
             - name: RUMORMILL_REQUIRE_ALL_SEEDS
               value: "true"
-            - name: POD_NAMESPACE
-              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-            # Clients can send tokens to these names over plain HTTP. Remove this variable to require TLS.
-            - name: RUMORMILL_HOSTS
-              value: "rumormill-api,rumormill-api.$(POD_NAMESPACE),rumormill-api.$(POD_NAMESPACE).svc,\
-                rumormill-api.$(POD_NAMESPACE).svc.cluster.local"
+            - name: RUMORMILL_TLS_CERT
+              value: /etc/rumormill-tls/tls.crt
+            - name: RUMORMILL_TLS_KEY
+              value: /etc/rumormill-tls/tls.key
             - name: RUMORMILL_KEY_FILE
               value: /etc/rumormill/key
             # A terminating pod keeps serving for six seconds, until clients have stopped sending it requests.
@@ -104,6 +110,9 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - { name: key, mountPath: /etc/rumormill, readOnly: true }
+            - { name: tls, mountPath: /etc/rumormill-tls, readOnly: true }
+            # The image keeps its data here.
+            - { name: data, mountPath: /var/lib/rumormill }
           resources:
             # The node derives store_memory_max from the memory limit: 48 MiB. Every pod
             # stores all data, so all pods fill up together. The request equals the limit to protect them from eviction.
@@ -116,8 +125,15 @@ spec:
       volumes:
         - name: key
           secret: { secretName: rumormill, defaultMode: 0440 }
+        - name: tls
+          secret: { secretName: rumormill-tls, defaultMode: 0440 }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 1Gi } }
 ---
-# The pods keep all data in memory, so draining Kubernetes nodes must not stop them all at the same time.
+# Keeps the service available while Kubernetes nodes are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -11,9 +11,8 @@ listen: 127.0.0.1:7700
 # Any member can be a seed. Host names are resolved again while the node has no peers.
 # join: [http://10.0.0.2:7700, http://nodes.example:7700]
 
-# Without a data directory, all data is lost when all nodes stop. The systemd unit can write only to this path.
-# A site or a leaf also needs it to serve its keys after a restart without a network.
-# data_dir: /var/lib/rumormill
+# Under the systemd unit, the node keeps its data below /var/lib/rumormill, in one directory for each cluster and name.
+# Changing `cluster` or `name` therefore selects another directory.
 
 # Local services and their health checks. See docs/discover/services.md.
 # services: [{name: shop, port: 8080, check: {http: "http://127.0.0.1:8080/healthz"}}]

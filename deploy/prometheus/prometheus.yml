@@ -11,7 +11,6 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: rumormill
-    # Nodes without a cluster key ignore the token.
     authorization: { credentials_file: token }
     static_configs:
       - targets: ["127.0.0.1:7700", "127.0.0.1:7701", "127.0.0.1:7702", "127.0.0.1:7703", "127.0.0.1:7704"]

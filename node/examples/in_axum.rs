@@ -50,7 +50,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let node = Node::builder().name("embedded").listen("127.0.0.1:0").start().await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
-    println!("service on http://{address}, node and dashboard on {}", node.url());
+    println!("service on http://{address}, node on {}", node.url());
 
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let serving = axum::serve(listener, service(node.clone())).with_graceful_shutdown(async {

@@ -26,16 +26,6 @@ pub enum Misconfiguration {
          set `listen` to 0.0.0.0:{}", .listen.port()
     )]
     LoopbackListener { listen: SocketAddr, address: Address },
-    #[error(
-        "a client has sent a token, but the node runs without a cluster key, so it ignores tokens and gives every client full access; \
-         restart it with the key"
-    )]
-    IgnoredToken,
-    #[error(
-        "the key file {path} was created after the node started, so the node still gives every client full access; \
-         restart it to use the key"
-    )]
-    UnusedKeyFile { path: String },
 }
 
 /// Checks that other nodes can reach a node that listens on `listen` at the address that it advertises.

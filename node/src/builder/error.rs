@@ -4,7 +4,7 @@ use crate::http::InvalidOrigin;
 use crate::net::address::{InvalidAddress, OutOfReach};
 use crate::trust::CertificateError;
 use rumormill_core::id::InvalidName;
-use rumormill_core::{ConfigError, InvalidMetadata};
+use rumormill_core::{Address, ConfigError, InvalidMetadata};
 use rumormill_disk::OpenError;
 use std::io;
 use std::net::SocketAddr;
@@ -44,7 +44,8 @@ pub enum StartError {
     Advertise(SocketAddr),
     /// The node would be reachable from other machines, but has no cluster key.
     #[error(
-        "a node without a cluster key must be reachable only from its own machine, but {0} exposes it to others"
+        "a node without a cluster key must be reachable only from its own machine, but {0} exposes it to others; call \
+         `NodeBuilder::keys`, or `NodeBuilder::insecure` to allow unauthenticated access"
     )]
     NoKey(String),
     /// The configured certificate cannot be used.
@@ -88,4 +89,14 @@ pub enum StartError {
     /// The node is a leaf and the data directory is from a member, or the reverse.
     #[error("{0}: the data belongs to another kind of node or to another leaf; use an empty data directory")]
     ForeignLeafData(PathBuf),
+    /// The node has no [cluster keys](super::NodeBuilder::keys), and a seed has rejected the random key of this process.
+    #[error(
+        "failed to join {seed}: it has rejected the random key of this process, or the cluster name; call `NodeBuilder::keys` \
+         with the cluster's keys, or `NodeBuilder::insecure` if the cluster has none"
+    )]
+    #[non_exhaustive]
+    KeyRejected {
+        /// The address of the seed.
+        seed: Address,
+    },
 }

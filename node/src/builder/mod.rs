@@ -5,6 +5,7 @@ mod name;
 mod settings;
 mod network;
 mod storage;
+mod process_key;
 mod assemble;
 mod start;
 #[cfg(feature = "testing")]

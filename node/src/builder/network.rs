@@ -16,7 +16,7 @@ use tracing::warn;
 
 /// The parsed settings for a node's port.
 pub(super) struct NetworkSettings {
-    seeds: Vec<Address>,
+    pub(super) seeds: Vec<Address>,
     advertise: Option<Address>,
     allowed_origins: Vec<Origin>,
     allowed_hosts: Vec<HostName>,
@@ -140,7 +140,8 @@ impl NodeBuilder {
             .find_map(|local| setting_that_exposes_node(local, &self.allowed_origins, &self.allowed_hosts));
         let protection = match (&self.cluster_keys, exposure) {
             (Some(_), _) => Protection::Key,
-            (None, None) => Protection::Loopback,
+            (None, None) if self.insecure => Protection::Loopback,
+            (None, None) => Protection::Key,
             (None, Some(_)) if self.insecure => Protection::None,
             (None, Some(why)) => return Err(StartError::NoKey(why)),
         };

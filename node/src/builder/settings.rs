@@ -90,6 +90,7 @@ pub struct NodeBuilder {
     pub(super) dashboard_dir: Option<PathBuf>,
     pub(super) data_dir: Option<PathBuf>,
     pub(super) adopts_data: bool,
+    pub(super) ignores_stored_name: bool,
     pub(crate) commit_schedule: CommitSchedule,
     /// Replaces the system's name resolution in tests.
     pub(crate) resolver_override: Option<Lookup>,
@@ -336,6 +337,16 @@ impl NodeBuilder {
         self
     }
 
+    /// Sets whether a node without a [name](Self::name) is named after its host even if its data directory has another name.
+    ///
+    /// This method is internal, and not covered by the compatibility promise.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ignore_stored_name(mut self, ignores: bool) -> Self {
+        self.ignores_stored_name = ignores;
+        self
+    }
+
     /// Limits the total size of keys and values, in bytes. Defaults to [`STORE_BYTES_MAX`].
     ///
     /// At the limit, the node rejects local writes that would grow the store. It still accepts deletes,
@@ -416,6 +427,9 @@ impl NodeBuilder {
     ///
     /// A key is valid only together with the cluster name. See [`trust::file`](crate::trust::file) for
     /// loading keys.
+    ///
+    /// By default the node uses a random key that only the nodes of this process share, so no other process can join it or use
+    /// its HTTP API. Such a node fails if other machines could reach it, or if a seed rejects that key.
     #[must_use]
     pub fn keys(mut self, keys: impl Into<Keys>) -> Self {
         self.cluster_keys = Some(keys.into());
@@ -425,7 +439,7 @@ impl NodeBuilder {
     /// Sets the key file that command-line clients on this machine use. Unset by default.
     ///
     /// A client that has a key sends requests only to a node that proves knowledge of it. A loopback-only
-    /// node without [cluster keys](Self::keys) reads this file to give that proof.
+    /// [insecure](Self::insecure) node reads this file to give that proof.
     #[must_use]
     pub fn client_key_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.local_client_key_file = Some(file.into());
@@ -442,8 +456,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Allows other machines to reach a node that has no cluster key. Anyone who can connect can then read
-    /// and write.
+    /// Runs the node without a cluster key, unless it has [`keys`](Self::keys). Anyone who can connect can then read and write,
+    /// and a request that carries a token is rejected.
     #[must_use]
     pub fn insecure(mut self) -> Self {
         self.insecure = true;

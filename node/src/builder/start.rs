@@ -5,6 +5,7 @@ use super::assemble::Environment;
 use super::error::StartError;
 use super::name::{checked_name, default_name};
 use super::network::BoundEndpoint;
+use super::process_key;
 use super::settings::NodeBuilder;
 use crate::clock::{Clock, initial_writer_number};
 #[cfg(feature = "consul")]
@@ -33,7 +34,8 @@ impl NodeBuilder {
     /// If the future is dropped, a background task can keep the data directory locked for a moment. An immediate retry then fails.
     ///
     /// # Errors
-    /// Fails if a setting is invalid, the address cannot be bound, or the data directory cannot be opened.
+    /// Fails if a setting is invalid, the address cannot be bound, or the data directory cannot be opened. A node without
+    /// [cluster keys](Self::keys) also fails if a seed rejects it, and waits up to 2 s to find that out.
     pub async fn start(self) -> Result<NodeHandle, StartError> {
         Ok(self.launch(None).await?.0)
     }
@@ -62,6 +64,10 @@ impl NodeBuilder {
         }
         let certificate = self.certificate.clone().map(Certificate::read).transpose()?;
 
+        // This precedes the binding, so that nodes which list themselves or each other do not wait for an unserved port.
+        if self.uses_process_key() && !network.seeds.is_empty() {
+            self.check_process_key(&network.seeds).await?;
+        }
         let endpoint = self.bind_endpoint(network, adapter).await?;
         let clock = Clock::start();
         let look_up = self.resolver_override.unwrap_or(discovery::resolve_with_system);
@@ -91,8 +97,7 @@ impl NodeBuilder {
         let mut prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint.location, clock)?;
         report_unresolved(seed_names.iter().map(|seed| &seed.name), &mut prepared.agent, clock.now());
 
-        let proofs =
-            self.cluster_keys.as_ref().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
+        let proofs = self.effective_keys().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
         let (certificate, tls) = certificate.unzip();
         if let Some(proofs) = &proofs {
             if let Some(tls) = tls {
@@ -105,6 +110,9 @@ impl NodeBuilder {
 
         let environment = Environment { clock, scheduling: Scheduling::Fair, link_opener: None };
         let handle = self.spawn_driver(prepared, &endpoint.location, proofs.clone(), environment);
+        if self.uses_process_key() && has_seeds {
+            tokio::spawn(process_key::stop_if_rejected(handle.clone()));
+        }
         if !seed_names.is_empty() {
             tokio::spawn(discovery::refresh_seeds_periodically(seed_names, look_up, handle.0.caller.clone()));
         }

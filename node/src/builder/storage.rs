@@ -16,7 +16,7 @@ use rumormill_disk::{Disk, LockedDirectory, OpenError, Opened};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
-use tracing::{error, warn};
+use tracing::{error, info, warn};
 
 pub(super) const LOG_TARGET: &str = "rumormill_node::builder";
 
@@ -48,6 +48,8 @@ enum StoredIdentity {
     MustMatch,
     /// The node has no configured name, and its host name or port may have changed.
     TakeName,
+    /// Like `TakeName`, but the node replaces the stored name, because its machine may be a clone.
+    Rename,
     Replace,
 }
 
@@ -75,6 +77,7 @@ impl NodeBuilder {
             _ if self.leaf.is_some() => StoredIdentity::MustMatch,
             (true, _) => StoredIdentity::Replace,
             (false, Some(_)) => StoredIdentity::MustMatch,
+            (false, None) if self.ignores_stored_name => StoredIdentity::Rename,
             (false, None) => StoredIdentity::TakeName,
         };
         let cluster = if self.leaf.is_some() { LEAF_CLUSTER } else { cluster };
@@ -122,10 +125,21 @@ async fn open_disk(
         let open_as = |writer| Disk::open(LockedDirectory::take(&path)?, &cluster, writer, Limits::default());
         match open_as(writer.clone()) {
             Err(OpenError::Foreign { cluster: theirs, node })
-                if identity == StoredIdentity::TakeName && theirs == cluster =>
+                if matches!(identity, StoredIdentity::TakeName | StoredIdentity::Rename)
+                    && theirs == cluster =>
             {
                 let node = NodeId::new(&node).map_err(|error| OpenError::Refused(error.to_string()))?;
-                open_as(Writer { node, ..writer })
+                let opened = open_as(Writer { node: node.clone(), ..writer.clone() })?;
+                if identity == StoredIdentity::TakeName {
+                    return Ok(opened);
+                }
+                // Adopting removes the saved addresses, which a renamed node still needs.
+                let Opened { contacts, set_aside, disk, store } = opened;
+                drop((disk, store));
+                let renamed =
+                    Disk::adopt(LockedDirectory::take(&path)?, &cluster, writer, Limits::default())?;
+                info!(target: LOG_TARGET, previous_node = %node, "the host name has changed, so the node keeps its data under a new name");
+                Ok(Opened { contacts, set_aside, ..renamed })
             }
             Err(OpenError::Foreign { cluster: theirs, node })
                 if identity == StoredIdentity::Replace && theirs != LEAF_CLUSTER =>

@@ -39,13 +39,15 @@ const HEALTH_BYTES_MAX: usize = 16 * 1024;
 ///
 /// ```
 /// use rumormill_node::client::{Client, key_path};
+/// use rumormill_node::trust::{Key, Keys};
 /// use rumormill_node::{EntryView, Node};
 ///
 /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-/// let node = Node::builder().listen("127.0.0.1:0").start().await?;
+/// let keys = Keys::from(Key::random());
+/// let node = Node::builder().cluster("shop").keys(keys.clone()).listen("127.0.0.1:0").start().await?;
 /// node.set("app/colour", "blue").await?;
 ///
-/// let client = Client::new(&node.url())?;
+/// let client = Client::new(&node.url())?.with_keys(&keys, "shop");
 /// let entry: EntryView = client.get(&format!("keys/{}", key_path("app/colour"))).await?;
 /// assert_eq!(entry.key, "app/colour");
 /// # Ok(())

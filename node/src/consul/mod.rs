@@ -6,13 +6,18 @@
 //! host names and origins.
 //!
 //! ```
+//! use rumormill_api::Role;
 //! use rumormill_node::Node;
 //! use rumormill_node::consul::ConsulServer;
+//! use rumormill_node::trust::{Key, Keys};
+//! use std::time::Duration;
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 //! let consul = ConsulServer::bind("127.0.0.1:0").await?.datacenter("lab");
 //! println!("CONSUL_HTTP_ADDR={}", consul.local_addr());
-//! let node = Node::builder().listen("127.0.0.1:0").start_with_consul(consul).await?;
+//! let keys = Keys::from(Key::random());
+//! println!("CONSUL_HTTP_TOKEN={}", keys.token("shop", Role::Read, Duration::from_secs(3_600)));
+//! let node = Node::builder().cluster("shop").keys(keys).listen("127.0.0.1:0").start_with_consul(consul).await?;
 //! node.shutdown().await;
 //! # Ok(())
 //! # }

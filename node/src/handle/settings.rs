@@ -4,7 +4,6 @@ use super::node_handle::NodeHandle;
 #[cfg(doc)]
 use crate::observability::log::LogControl;
 use rumormill_agent::Stopped;
-use rumormill_agent::misconfiguration::Misconfiguration;
 use rumormill_core::{ConfigError, Tuning};
 
 /// An error from [`NodeHandle::tune`]. The settings are unchanged.
@@ -35,15 +34,6 @@ pub enum LogError {
 }
 
 impl NodeHandle {
-    /// Logs a misconfiguration that the caller has noticed, and adds it to the node's status.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
-    #[doc(hidden)]
-    pub async fn report_misconfiguration(&self, misconfiguration: Misconfiguration) {
-        // A node that has stopped needs no warning.
-        let _ = self.call_driver(|driver| driver.logic.report_misconfiguration(misconfiguration)).await;
-    }
-
     /// Returns the settings that can change at run time.
     ///
     /// # Errors

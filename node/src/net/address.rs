@@ -110,7 +110,10 @@ pub(crate) fn is_link_local(ip: IpAddr) -> bool {
 }
 
 /// Returns `true` if the host part of a URL is a loopback address or `localhost`.
-pub(crate) fn is_loopback(host: &str) -> bool {
+///
+/// This function is internal, and not covered by the compatibility promise.
+#[doc(hidden)]
+pub fn is_loopback(host: &str) -> bool {
     let host = host.trim_matches(['[', ']']);
     host == "localhost" || host.parse().is_ok_and(|number: IpAddr| number.to_canonical().is_loopback())
 }

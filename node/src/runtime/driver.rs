@@ -176,6 +176,12 @@ pub enum ExitReason {
     ShutDown,
     /// The engine panicked, which is a bug in this library. The panic message is on standard error.
     Failed,
+    /// The node stopped for the cause of [`StartError::KeyRejected`](crate::StartError::KeyRejected), after its start.
+    #[non_exhaustive]
+    KeyRejected {
+        /// The cause, with a remedy.
+        reason: String,
+    },
 }
 
 /// A state machine together with its clock and its links.

@@ -10,7 +10,7 @@ use crate::trust::{KeyProofs, Scope};
 use bytes::Bytes;
 use rumormill_agent::leaf_hub::{HubOutput, SessionId};
 use rumormill_agent::leaf_uplink::UplinkOutput;
-use rumormill_agent::misconfiguration::{Misconfiguration, check_new_peer};
+use rumormill_agent::misconfiguration::check_new_peer;
 use rumormill_agent::rollouts::MarkUpdate;
 use rumormill_agent::services::CheckJob;
 use rumormill_agent::{Agent, Output, Stopped};
@@ -47,13 +47,6 @@ pub(crate) struct NodeLogic {
 }
 
 impl NodeLogic {
-    /// Adds a misconfiguration to the status, and logs it once.
-    pub(crate) fn report_misconfiguration(&mut self, misconfiguration: Misconfiguration) {
-        if self.agent.report_misconfiguration(misconfiguration.clone()) {
-            log::misconfigured(self.engine().id(), &misconfiguration);
-        }
-    }
-
     fn perform_hub_output(&mut self, output: HubOutput) {
         let (session, is_sent) = match output {
             HubOutput::Send { session, frame } => {

@@ -67,7 +67,7 @@ impl Cluster {
         for _ in 0..count {
             self.started_count += 1;
             let builder = Node::builder().name(format!("n{:03}", self.started_count)).cluster("hundred");
-            let mut builder = builder.listen("127.0.0.1:0").faults(self.faults.clone());
+            let mut builder = builder.listen("127.0.0.1:0").insecure().faults(self.faults.clone());
             if let Some(seed) = self.nodes.get(self.started_count % existing.max(1)) {
                 builder = builder.join(seed.url());
             }

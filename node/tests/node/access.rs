@@ -206,8 +206,11 @@ async fn proxied_request_requires_a_cluster_key() {
     let without = node("without");
     let with = node("with").keys(keys);
     let headers = [("x-forwarded-for", "192.0.2.7"), ("authorization", &bearer)];
-    let answer = request(&without.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
-    check_problem(&answer, 403, "no-key", "rumormill keygen");
+    let without = without.start().await.expect("start");
+    let answer = request(&without, "GET", "/api/v1/status", &headers[..1], "").await;
+    check_problem(&answer, 403, "no-key", "without --insecure");
+    let answer = request(&without, "GET", "/api/v1/status", &headers[1..], "").await;
+    check_problem(&answer, 401, "keyless", "cannot enforce a token");
     let answer = request(&with.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
     assert_eq!(answer.status, 200, "{answer:?}");
 }

@@ -1,4 +1,6 @@
-use crate::support::{all_read, check_problem, cluster, metric, node, quick, request, skip_seconds};
+use crate::support::{
+    all_read, check_problem, cluster, metric, node, node_with_default_key, quick, request, skip_seconds,
+};
 use rumormill_api::{MemberList, Protection, StatusView};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::{Status, Strategy, Tuning};
@@ -269,8 +271,9 @@ async fn port_in_use_or_invalid_settings_fail_startup() {
     assert!(matches!(start(node("a").join("ftp://x")).await, StartError::Address(_)));
     assert!(matches!(start(node("a").listen("0.0.0.0:0")).await, StartError::Advertise(_)));
     assert!(matches!(start(node("a").tuning(Tuning { fanout: 99, ..quick() })).await, StartError::Config(_)));
-    let open = || node("a").listen("0.0.0.0:0").advertise("http://192.0.2.7:1");
-    for reached in [open(), node("a").origin("https://gossip.example"), node("a").host("gossip.example")] {
+    let local = || node_with_default_key("a");
+    let open = || local().listen("0.0.0.0:0").advertise("http://192.0.2.7:1");
+    for reached in [open(), local().origin("https://gossip.example"), local().host("gossip.example")] {
         let protection = async |node: NodeBuilder| {
             let node = node.start().await.expect("start");
             node.status().await.expect("the node is running").protection

@@ -31,7 +31,12 @@ pub(crate) fn quick() -> Tuning {
     }
 }
 
+/// Returns the settings of a node that is insecure unless it gets keys.
 pub(crate) fn node(name: &str) -> NodeBuilder {
+    node_with_default_key(name).insecure()
+}
+
+pub(crate) fn node_with_default_key(name: &str) -> NodeBuilder {
     Node::builder().name(name).cluster(CLUSTER).listen("127.0.0.1:0").tuning(quick())
 }
 

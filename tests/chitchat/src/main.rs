@@ -56,7 +56,7 @@ async fn measure_rumormill(
     let (sender, mut deliveries) = mpsc::unbounded_channel();
     let mut handles: Vec<NodeHandle> = Vec::new();
     for node in 0..workload.nodes {
-        let mut builder = Node::builder().name(format!("n{node}")).listen("127.0.0.1:0");
+        let mut builder = Node::builder().name(format!("n{node}")).listen("127.0.0.1:0").insecure();
         builder = builder.tuning(Tuning { strategy, ..Tuning::default() });
         if let Some(seed) = handles.first() {
             builder = builder.join(seed.url());

@@ -1,23 +1,31 @@
-//! Runs a `rumormill` binary without the user's configuration, cluster key and environment.
+//! Runs a `rumormill` binary without the user's configuration, cluster key, data and environment.
 
-use crate::os::CONFIG_HOME;
+use crate::os::{CONFIG_HOME, STATE_HOME};
 use anyhow::{Context, Result, ensure};
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A `rumormill` binary of any version, and its configuration directory.
+const IN_MEMORY: &str = "RUMORMILL_IN_MEMORY";
+
+/// A `rumormill` binary of any version, and its configuration directory. Its nodes keep their data in memory unless they have
+/// a `data_dir`.
 #[derive(Debug, Clone)]
 pub struct Binary {
     path: PathBuf,
     home: PathBuf,
+    has_default_data_dir: bool,
 }
 
 impl Binary {
     /// Returns the binary at `path`, which keeps its cluster key in `home`. Fails if there is no such file.
     pub fn new(path: &Path, home: &Path) -> Result<Self> {
         ensure!(path.is_file(), "there is no binary at {}", path.display());
-        Ok(Self { path: std::path::absolute(path)?, home: home.to_owned() })
+        let path = std::path::absolute(path)?;
+        // A binary that cannot run directly is a current build for another platform.
+        let help = stdout_of(Command::new(&path).args(["run", "--help"]));
+        let is_old = help.is_ok_and(|help| !help.contains("--in-memory"));
+        Ok(Self { path, home: home.to_owned(), has_default_data_dir: !is_old })
     }
 
     /// Returns the absolute path of the binary.
@@ -38,7 +46,11 @@ impl Binary {
     /// Sets the environment of a command that runs the binary indirectly, such as a shell.
     pub fn configure(&self, mut command: Command) -> Command {
         remove_inherited_settings(&mut command);
-        command.env(CONFIG_HOME, &self.home).stdin(Stdio::null());
+        use_defaults_in(&self.home, &mut command);
+        if self.has_default_data_dir {
+            command.env(IN_MEMORY, "true");
+        }
+        command.stdin(Stdio::null());
         command
     }
 
@@ -53,6 +65,12 @@ impl Binary {
         let version = output.split_whitespace().nth(1).context("the binary printed no version")?;
         Ok(version.to_owned())
     }
+}
+
+/// Makes a command keep its default key file and its default data directories in `home`, without any opt-out.
+pub fn use_defaults_in(home: &Path, command: &mut Command) {
+    command.env(CONFIG_HOME, home).env(STATE_HOME, home.join("state"));
+    command.env_remove("STATE_DIRECTORY").env_remove(IN_MEMORY);
 }
 
 /// Keeps a command from inheriting `RUST_LOG` and `RUMORMILL_*`. Variables that the command sets itself remain.

@@ -3,10 +3,18 @@
 use serde_json::Value;
 use std::collections::BTreeMap;
 
+const MANIFEST: &str = include_str!("../../../deploy/kubernetes.yaml");
+
 /// Returns the resources of the manifest.
 pub fn resources() -> Vec<Value> {
-    serde_saphyr::from_multiple(include_str!("../../../deploy/kubernetes.yaml"))
-        .expect("the manifest is YAML")
+    serde_saphyr::from_multiple(MANIFEST).expect("the manifest is YAML")
+}
+
+/// Returns the command in the manifest's comments that creates `tls.crt` and `tls.key`.
+pub fn certificate_command() -> String {
+    let start = MANIFEST.find("openssl req").expect("the comments create a certificate");
+    let (command, _) = MANIFEST[start..].split_once("kubectl").expect("another command follows");
+    command.replace('#', "")
 }
 
 /// Returns the container of the stateful set.
@@ -16,12 +24,11 @@ pub fn container() -> Value {
 }
 
 /// Returns the environment variables of a pod, with their references resolved.
-pub fn pod_environment(pod: &str, namespace: &str) -> BTreeMap<String, String> {
+pub fn pod_environment(pod: &str) -> BTreeMap<String, String> {
     let mut environment = BTreeMap::<String, String>::new();
     for variable in container()["env"].as_array().expect("a list") {
         let mut value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
             Some("metadata.name") => pod.to_owned(),
-            Some("metadata.namespace") => namespace.to_owned(),
             _ => variable["value"].as_str().expect("a literal value").to_owned(),
         };
         for (name, known) in &environment {

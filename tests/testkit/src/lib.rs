@@ -25,7 +25,7 @@ pub mod nginx;
 pub mod testing;
 pub mod fixture;
 
-pub use binary::{Binary, remove_inherited_settings, stdout_of};
+pub use binary::{Binary, remove_inherited_settings, stdout_of, use_defaults_in};
 pub use child::Running;
 pub use demo::Demo;
 pub use guard::Guard;

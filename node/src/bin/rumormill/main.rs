@@ -23,7 +23,7 @@ use rumormill_node::maelstrom;
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::{advice, exit, logs, output, threads};
+use support::{advice, exit, logs, threads};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
@@ -135,12 +135,7 @@ fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
     args.log = given;
     let settings = config::load(&args, std::env::vars_os()).map_err(config::InvalidConfig::into_error)?;
     if args.print_config {
-        let text = if args.json {
-            format!("{}\n", config::as_json(&settings.value_origins))
-        } else {
-            config::as_yaml(&settings.value_origins)
-        };
-        return output::print(&text);
+        return server::run::print_config(&args, settings);
     }
     let format =
         if settings.log_format.as_deref() == Some("json") { LogFormat::Json } else { LogFormat::Text };

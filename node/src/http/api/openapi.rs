@@ -7,7 +7,7 @@
 //! node, and the watches, which never end:
 //!
 //! ```text
-//! rumormill run --insecure --listen 127.0.0.1:7700 &
+//! rumormill run --insecure --in-memory --listen 127.0.0.1:7700 &
 //! schemathesis run http://127.0.0.1:7700/api/v1/openapi.json --exclude-path-regex 'leave|watch' \
 //!   --checks not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance
 //! ```

@@ -25,7 +25,6 @@ use rumormill_core::{Address, NodeId};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
@@ -43,7 +42,7 @@ pub(crate) enum KeySource {
     Cluster(Arc<KeyProofs>),
     /// The path of the local client key file, and the cluster name.
     ///
-    /// The node has no key, but a key file may have been created since it started. The CLI then uses that
+    /// The node is insecure, but its user may have a key file. The CLI then uses that
     /// file and refuses to talk to a node that cannot prove the same key.
     Commands(PathBuf, String),
 }
@@ -111,19 +110,11 @@ pub(crate) struct Authenticator {
     proofs: Option<Arc<KeyProofs>>,
     protection: Protection,
     login_codes: Arc<LoginCodes>,
-    has_ignored_token: Arc<AtomicBool>,
 }
 
 impl Authenticator {
     pub(crate) fn new(node: Option<NodeId>, proofs: Option<Arc<KeyProofs>>, protection: Protection) -> Self {
-        Self { node, proofs, protection, login_codes: Arc::default(), has_ignored_token: Arc::default() }
-    }
-
-    /// Returns `true` for the first request whose token is ignored because the node has no cluster key.
-    pub(in crate::http) fn is_first_ignored_token(&self, request: &Parts) -> bool {
-        self.proofs.is_none()
-            && presented_token(request).is_some_and(|token| token.starts_with(TOKEN_PREFIX))
-            && !self.has_ignored_token.swap(true, Ordering::Relaxed)
+        Self { node, proofs, protection, login_codes: Arc::default() }
     }
 
     /// Returns the name of the cluster, if it has a key.
@@ -141,6 +132,9 @@ impl Authenticator {
     ) -> Result<AdmittedClient, Refusal> {
         if let Some(proofs) = &self.proofs {
             return self.authenticate_in_keyed_cluster(proofs, access, request);
+        }
+        if presented_token(request).is_some_and(|token| token.starts_with(TOKEN_PREFIX)) {
+            return Err(Refusal::UnenforceableToken);
         }
         if let Some(LocalKeys(proofs)) = request.extensions.get() {
             let guest = authenticate_by_key_proof(proofs, request).ok_or(Refusal::Key)??;

@@ -12,7 +12,6 @@ use crate::read::hide_entry_counts;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
-use rumormill_agent::misconfiguration::Misconfiguration;
 
 /// The access rules of a listener.
 pub(in crate::http) struct AccessGuard<'a> {
@@ -57,11 +56,6 @@ impl AccessGuard<'_> {
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
         let syncing_node = self.node.filter(|node| !node.has_been_ready());
         let mut caller = self.authenticate(request).await?;
-        if let Some(node) = self.node
-            && self.authenticator.is_first_ignored_token(request)
-        {
-            node.report_misconfiguration(Misconfiguration::IgnoredToken).await;
-        }
         if let Err(failure) = caller.permissions.check(clients, reach) {
             return Ok(AccessDecision { client: caller, denial: Some(DenialReason::Forbidden(failure)) });
         }

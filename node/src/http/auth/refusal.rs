@@ -26,6 +26,8 @@ pub(crate) enum Refusal {
     Keyless,
     /// The token is invalid.
     Token(BadToken),
+    /// The request carries a token, whose limits a node without a cluster key cannot enforce.
+    UnenforceableToken,
     /// The login code is unknown, expired or already used.
     Code,
     /// The login code is valid, but only `/observe` redeems it.
@@ -66,12 +68,14 @@ impl fmt::Display for Refusal {
             Self::UnredeemedCode => f.write_str(
                 "a login code is not a token; open its link in a browser, or create a token with `rumormill token`",
             ),
-            Self::Keyless => {
-                f.write_str("this node was started without a key; restart it so that it loads the key file")
-            }
+            Self::Keyless => f.write_str("this node runs without a cluster key; restart it without --insecure"),
+            Self::UnenforceableToken => f.write_str(
+                "this node runs without a cluster key, so it cannot enforce a token; restart it without --insecure, or send \
+                 no token",
+            ),
             Self::Forwarded => f.write_str(
                 "a proxy forwarded this request, but a node without a cluster key serves only its own \
-                 machine; create a key (`rumormill keygen`), or start the node with --insecure",
+                 machine; restart it without --insecure, or add the proxy's name to its setting `hosts`",
             ),
             Self::Plain => f.write_str(
                 "this node has a cluster key, so plain HTTP is allowed only through a loopback address, and for /healthz and \
@@ -86,7 +90,15 @@ impl fmt::Display for Refusal {
 impl Refusal {
     /// Returns `true` if the request was rejected for its credentials rather than its origin.
     pub(in crate::http) fn is_credential_error(&self) -> bool {
-        matches!(self, Self::Key | Self::Token(_) | Self::Code | Self::UnredeemedCode | Self::Plain)
+        matches!(
+            self,
+            Self::Key
+                | Self::Token(_)
+                | Self::UnenforceableToken
+                | Self::Code
+                | Self::UnredeemedCode
+                | Self::Plain
+        )
     }
 
     /// Returns the `reason` field of the response, which distinguishes the problems of the type `no-token`.
@@ -111,7 +123,9 @@ impl From<Refusal> for Failure {
             Refusal::Token(_) | Refusal::Code | Refusal::UnredeemedCode => {
                 (StatusCode::UNAUTHORIZED, "no-token", "Authentication required")
             }
-            Refusal::Keyless => (StatusCode::UNAUTHORIZED, "keyless", "Node has no cluster key"),
+            Refusal::Keyless | Refusal::UnenforceableToken => {
+                (StatusCode::UNAUTHORIZED, "keyless", "Node has no cluster key")
+            }
             Refusal::Key | Refusal::Forwarded | Refusal::Plain => {
                 (StatusCode::FORBIDDEN, "no-key", "Cluster key required")
             }

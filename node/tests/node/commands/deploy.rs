@@ -3,11 +3,13 @@
 
 use super::operations::code;
 use super::{Process, Running, data_directory, free_ports, home, output, rumormill, succeeds, text, until};
+use crate::trust::certificates::{Authority, in_days};
 use rumormill_testkit::kubernetes;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
@@ -47,7 +49,7 @@ fn words(command: &str) -> Vec<&str> {
 fn in_container(words: &[&str], environment: &Environment) -> Command {
     assert_eq!(words[0], "rumormill");
     let mut command = rumormill(&words[1..]);
-    command.envs(environment);
+    command.env_remove("RUMORMILL_IN_MEMORY").envs(environment);
     command
 }
 
@@ -71,11 +73,14 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
         }
     }
     let key = home().join("rumormill").join("key").display().to_string();
+    let certificate = Authority::new(&format!("containers-{service}")).sign("node", in_days(90));
     let run = |(name, added): (String, Environment)| {
         let url = urls[&format!("http://{name}:7700")][0].clone();
         let here = |value: String| match value.as_str() {
             "[::]:7700" => url.replace("http://", ""),
             "/etc/rumormill/key" => key.clone(),
+            "/etc/rumormill-tls/tls.crt" => certificate.cert.display().to_string(),
+            "/etc/rumormill-tls/tls.key" => certificate.key.display().to_string(),
             "/var/lib/rumormill" => data_directory(&format!("container-{name}")).display().to_string(),
             list if list.starts_with("http://") => {
                 let found = |url| {
@@ -155,7 +160,7 @@ fn kubernetes_pods_form_a_ready_cluster() {
     let service = set["spec"]["serviceName"].as_str().expect("a name");
     let pod = |number| {
         let pod = format!("rumormill-{number}");
-        (format!("{pod}.{service}"), kubernetes::pod_environment(&pod, "shop"))
+        (format!("{pod}.{service}"), kubernetes::pod_environment(&pod))
     };
     let for_clients = parts
         .iter()
@@ -169,11 +174,40 @@ fn kubernetes_pods_form_a_ready_cluster() {
             until(path, || (code(&node.url, "GET", path, "") == Some(200)).then_some(()));
         }
         let token = text(&node.output(&["rumormill", "token", "--role", "read"]).stdout).trim().to_owned();
-        for domain in ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"] {
-            assert_eq!(node.list_keys(&format!("{name}{domain}"), &token), "HTTP/1.1 200 OK", "{domain}");
-        }
-        assert_ne!(node.list_keys("unlisted", &token), "HTTP/1.1 200 OK");
+        assert_eq!(node.list_keys(name, &token), "HTTP/1.1 403 Forbidden");
+        let ca =
+            Path::new(&node.environment["RUMORMILL_TLS_CERT"]).with_file_name("ca.pem").display().to_string();
+        let url = node.url.replace("http://127.0.0.1", "https://localhost");
+        let listed = node.output(&["rumormill", "keys", "--url", &url, "--token", &token, "--ca-file", &ca]);
+        assert!(listed.status.success(), "{}", text(&listed.stderr));
+        let pod = &node.environment["RUMORMILL_NAME"];
+        let data = Path::new(&node.environment["STATE_DIRECTORY"]).join(format!("rumormill/node-{pod}"));
+        assert!(data.join("state.redb").exists(), "{}", data.display());
     }
+}
+
+#[test]
+fn image_and_manifest_put_the_state_directory_on_a_volume() {
+    let state = &image_environment()["STATE_DIRECTORY"];
+    assert_eq!(text_after("VOLUME ", DOCKERFILE), state);
+
+    let parts = kubernetes::resources();
+    let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("a StatefulSet");
+    let container = kubernetes::container();
+    let mounts = container["volumeMounts"].as_array().expect("a list");
+    let mount = mounts.iter().find(|mount| mount["mountPath"] == *state).expect("a mount");
+    assert_eq!(mount["name"], set["spec"]["volumeClaimTemplates"][0]["metadata"]["name"]);
+}
+
+#[test]
+#[cfg(unix)]
+fn packaged_configuration_keeps_its_data_in_the_state_directory_of_the_unit() {
+    let state = format!("/var/lib/{}", text_after("StateDirectory=", UNIT));
+    let environment = [("STATE_DIRECTORY".to_owned(), state.clone())].into();
+    let mut command =
+        in_container(&["rumormill", "run", "--config", NODE_PATH, "--print-config"], &environment);
+    let printed = text(&command.output().expect("run the binary").stdout);
+    assert!(printed.contains(&format!("\ndata_dir: \"{state}/")), "{printed}");
 }
 
 #[test]

@@ -64,7 +64,7 @@ impl StalledSync {
         let revoked = token(Role::Write);
         let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 20, reserve: 2 };
         let builder = |name| {
-            let builder = Node::builder().name(name).listen("127.0.0.1:0").faults(faults.clone());
+            let builder = Node::builder().name(name).listen("127.0.0.1:0").insecure().faults(faults.clone());
             configure(builder.tuning(Tuning { limiter, ..support::quick() }))
         };
         let source = builder("source").start().await.expect("the node starts");

@@ -1,5 +1,5 @@
 use super::fixture::{Fixture, Group};
-use super::{CONFIG_HOME, Process, begun, free_ports, rumormill, until, with_files};
+use super::{Process, begun, free_ports, rumormill, until, with_files};
 use rumormill_agent::leaf_hub::protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
@@ -301,18 +301,12 @@ fn single_hub_warns_of_a_file_that_two_machines_use() {
 }
 
 #[test]
-fn leaf_warns_unless_it_has_a_data_directory_and_a_local_key() {
+fn leaf_on_all_addresses_enforces_its_local_tokens() {
     let hub = Hub::start("setup");
     hub.0.run(
         "rumormill leaf add till --prefix shop/ --hub $RUMORMILL_URL > till.leaf; rumormill set shop/a one",
     );
     let run = "exec rumormill run --leaf till.leaf --heartbeat-ms 20000";
-    let listen = free_ports(1);
-    let bare = hub.0.spawn(&format!("export {CONFIG_HOME}=$PWD; {run} --listen {listen}"));
-    hub.0.wait_for_text("log", "has no data directory");
-    hub.0.wait_for_text("log", "has no local key");
-    hub.0.run(&format!("{CONFIG_HOME}=$PWD rumormill leave --url http://{listen}"));
-    drop(bare);
 
     // The container image listens on all addresses, and advertises none.
     let listen = free_ports(1);
@@ -323,7 +317,6 @@ fn leaf_warns_unless_it_has_a_data_directory_and_a_local_key() {
     let access = format!("--url http://{listen} --token $(rumormill token --role read --key-file local.key)");
     assert_eq!(hub.0.run(&format!("rumormill get shop/a {access}")), "one\n");
     hub.0.fails(&format!("rumormill leave {access}"), 1, "admin");
-    assert!(!hub.0.read("log").contains("the leaf has no"));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 use super::fixture::Fixture;
-use super::{Process, data_directory, rumormill, succeeds, until};
+use super::{Process, succeeds, until};
 
 /// Waits until the log and the status of a node contain `part`.
 #[track_caller]
@@ -47,26 +47,14 @@ fn shared_address_is_noticed_by_both_nodes() {
 }
 
 #[test]
-fn node_that_started_before_keygen_says_that_it_ignores_tokens() {
-    let fixture = Fixture::new("late-keygen", "");
-    let home = data_directory("late-keygen");
-    let mut command = rumormill(&[]);
-    command.env("XDG_CONFIG_HOME", &home);
-    let node = Process::start_by(command, "open", "127.0.0.1:0", &[]);
-    let run = |script: &str| {
-        fixture.run(&format!(
-            "export XDG_CONFIG_HOME='{}' RUMORMILL_URL={}; exec 2>&1; {script}",
-            home.display(),
-            node.url
-        ))
-    };
+fn insecure_node_rejects_tokens_and_its_commands_warn() {
+    let fixture = Fixture::new("insecure-tokens", "insecure: true");
+    fixture.run("rumormill token --role read > token");
+    fixture.fails("rumormill set a 1 --token $(cat token)", 1, "cannot enforce a token");
+    fixture.fails("rumormill get a", 3, "");
 
-    assert!(run("rumormill keygen").contains("Restart any node"));
-    wait_for_warning(&node, "was created after the node started");
-    run("rumormill token --role read > token; rumormill set a 1 --token $(cat token)");
-    wait_for_warning(&node, "a client has sent a token");
-    let printed = run("rumormill revoke $(cat token)");
+    let printed = fixture.run("rumormill revoke $(cat token) 2>&1");
     assert!(printed.contains("warning: the node runs without a cluster key"), "{printed}");
     assert!(!printed.contains("is revoked"), "{printed}");
-    assert!(run("rumormill dashboard --role read --no-open").contains("ignores --role"));
+    assert!(fixture.run("rumormill dashboard --role read --no-open 2>&1").contains("ignores --role"));
 }

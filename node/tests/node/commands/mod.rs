@@ -5,6 +5,8 @@
 mod demo;
 /// Cluster key generation and rotation.
 mod keys;
+/// The data directory and the key of a node without options.
+mod defaults;
 /// Operator-supplied TLS certificates.
 mod certificates;
 /// Configuration precedence and reloading.
@@ -94,7 +96,7 @@ mod first_sync;
 /// Backups and imports on a node that has not met its cluster.
 #[cfg(unix)]
 mod lone_node;
-/// The warnings about wrong addresses and ignored tokens.
+/// The warnings about wrong addresses and insecure nodes.
 #[cfg(unix)]
 mod misconfigurations;
 /// Removing several members.

@@ -102,7 +102,7 @@ fn log_on_full_disk_does_not_block_node_and_resumes() {
     command.args(["-c", "trap '' XFSZ; ulimit -f 16; log=$1; shift; exec \"$@\" 2>>\"$log\"", "sh"]);
     command.arg(&log).arg(env!("CARGO_BIN_EXE_rumormill"));
     let listen = free_ports(1);
-    command.args(["run", "--insecure", "--name", "logs", "--listen", &listen]);
+    command.args(["run", "--insecure", "--in-memory", "--name", "logs", "--listen", &listen]);
     let running = Running(command.spawn().expect("run rumormill"));
     until("the node", || code(&listen, "GET", "/healthz", ""));
     let change = |health: &str| {
@@ -380,13 +380,18 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
             "{name}: {stderr_text}"
         );
     }
-    let plain = succeeds(&["run", "--print-config"]);
+    let print_config = || {
+        let mut command = rumormill(&["run", "--print-config"]);
+        command.env_remove("RUMORMILL_IN_MEMORY");
+        command
+    };
+    let plain = text(&print_config().output().expect("run rumormill").stdout);
+    assert!(plain.contains("\nlisten: "), "{plain}");
     let variables =
         plain.lines().filter_map(|line| line.split(':').next()).filter(|name| !name.contains([' ', '#']));
     for name in variables.chain(["config"]) {
-        let mut command = rumormill(&["run", "--print-config"]);
         let output =
-            command.env(format!("RUMORMILL_{}", name.to_uppercase()), "").output().expect("run rumormill");
+            print_config().env(format!("RUMORMILL_{}", name.to_uppercase()), "").output().expect("run rumormill");
         assert_eq!((text(&output.stdout), text(&output.stderr)), (plain.clone(), String::new()), "{name}");
     }
     for neighbour in ["STATSD_PORT_8125_UDP_PROTO", "STATSD_PORT_8125_SCTP_PORT", "WEB_PORT_80_TCP_ADDR"] {
@@ -510,8 +515,10 @@ fn watch_exits_when_stdout_is_closed() {
 #[cfg(target_os = "linux")]
 fn node_exits_when_its_terminal_closes() {
     let listen = free_ports(1);
-    let run =
-        format!("exec '{}' run --insecure --name seen --listen {listen}", env!("CARGO_BIN_EXE_rumormill"));
+    let run = format!(
+        "exec '{}' run --insecure --in-memory --name seen --listen {listen}",
+        env!("CARGO_BIN_EXE_rumormill")
+    );
     let mut terminal = Command::new("script");
     rumormill_testkit::remove_inherited_settings(&mut terminal);
     let terminal =
@@ -536,7 +543,7 @@ fn cli_reaches_node_started_before_keygen() {
         let output = command.output().expect("run rumormill");
         text(&output.stdout) + &text(&output.stderr)
     };
-    let old = Process::start_by(at_home(&[]), "old", "127.0.0.1:0", &[]);
+    let old = Process::start_by(at_home(&[]), "old", "127.0.0.1:0", &["--insecure"]);
     all_output(at_home(&["keygen"]));
     assert_eq!(all_output(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
     assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "the node still needs no key");

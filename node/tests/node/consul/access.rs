@@ -1,5 +1,5 @@
 use super::{Agent, check_error, column};
-use crate::support::{CLUSTER, node};
+use crate::support::{CLUSTER, node, node_with_default_key};
 use crate::trust::certificates::{Authority, in_days};
 use rumormill_api::Role;
 use rumormill_node::StartError;
@@ -139,13 +139,17 @@ async fn node_without_a_key_ignores_tokens_but_checks_host_and_origin() {
     }
     assert_eq!(agent.node.get("k").await, Ok(None));
     assert_eq!(agent.with_token("nonsense").put("kv/k", "v").await, "true");
+    let token = Keys::from(Key::random()).token(CLUSTER, Role::Read, HOUR);
+    let response = agent.with_token(&token).get("kv/k").await;
+    assert_eq!(response.status, 403, "{response:?}");
+    assert!(response.body.contains("cannot enforce a token"), "{response:?}");
 }
 
 #[tokio::test]
 async fn node_without_a_key_does_not_start_with_an_exposed_consul_port() {
     let server = ConsulServer::bind("0.0.0.0:0").await.expect("a free port");
     let address = server.local_addr().to_string();
-    let error = node("a").start_with_consul(server).await.expect_err("the port is exposed");
+    let error = node_with_default_key("a").start_with_consul(server).await.expect_err("the port is exposed");
     assert!(matches!(&error, StartError::NoKey(why) if why.contains(&address)), "{error}");
 }
 

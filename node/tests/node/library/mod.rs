@@ -16,5 +16,7 @@ mod examples;
 mod both_networks;
 /// Nodes that are starting.
 mod startup;
+/// Nodes that have neither keys nor `insecure`.
+mod process_key;
 /// Random values of serde's data model.
 pub(crate) mod data_model;

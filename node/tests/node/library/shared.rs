@@ -6,12 +6,12 @@ use rumormill_core::rng::Rng;
 use rumormill_node::testing::{Cluster, assert_merge_laws};
 use rumormill_node::trust::file;
 use rumormill_node::{InvalidValue, Merge, MergeError, Node, NodeHandle, Shared, ValueError};
+use rumormill_testkit::Binary;
 use rumormill_testkit::testing::{Process, data_directory, free_ports, home, program};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::pin::pin;
-use std::process::Command;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -92,8 +92,7 @@ async fn set_converges_through_a_relay() {
     let key_file = directory.join("cluster.key");
     let keys = file::read_or_create(&key_file).expect("a cluster key");
     let start_relay = || {
-        let mut command = Command::new(&relay_binary);
-        command.env_clear().env("HOME", home());
+        let command = Binary::new(&relay_binary, home()).expect("the binary exists").command();
         Process::start_by(command, "relay", &listen, &["--key-file", &key_file.display().to_string()])
     };
     let start_site = async |index: usize| {

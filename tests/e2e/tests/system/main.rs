@@ -64,10 +64,10 @@ const NAT: Requirement = Requirement {
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
 const NGINX_MACHINES: Requirement = Requirement {
-    description: "nginx, curl, pgrep, python3, `ip`, `nsenter` and permission to create nested namespaces",
+    description: "nginx, curl, openssl, pgrep, python3, `ip`, `nsenter` and permission to create nested namespaces",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; \
-            curl --version; pgrep --version; python3 --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
+            curl --version; openssl version; pgrep --version; python3 --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
 const SHAPING: Requirement = Requirement {
     description: "`ip`, `nft`, `tc` and permission to limit the rate in a network namespace",

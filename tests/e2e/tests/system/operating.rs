@@ -52,6 +52,7 @@ fn back_up_and_import(terminal: &Terminal) {
     let [backup, test_node, test_restore, recover, boot, ..] = scripts::<9>(BACKUPS);
     let check = |script: &str| Example::find(BACKUPS, script).check(|script| terminal.run(script));
     check(backup);
+    assert!(test_node.contains("--in-memory"), "the test of a backup would leave its data behind");
     let process_id = terminal.start(&localize(test_node, "a"), "test-node.log");
     terminal.wait_for_output("cat test-node.log", "started", 1);
     check(test_restore);

@@ -31,6 +31,7 @@ impl StatefulSet {
     fn with_data() -> Self {
         run("touch hosts; echo 'hosts: files' > nsswitch.conf
             mount --bind hosts /etc/hosts; mount --bind nsswitch.conf /etc/nsswitch.conf");
+        run(&kubernetes::certificate_command());
         let mut set = Self::default();
         [2, 0, 1].into_iter().for_each(|number| set.replace(number, ""));
         (0..3).for_each(|number| set.wait_until_ready(number));
@@ -51,8 +52,13 @@ impl StatefulSet {
         self.started_count += 1;
         add_machine(&machine, "internet", &address);
         self.publish_records(Some((number, &address)));
-        let mut environment = kubernetes::pod_environment(&format!("rumormill-{number}"), "shop");
+        let mut environment = kubernetes::pod_environment(&format!("rumormill-{number}"));
         environment.insert("RUMORMILL_KEY_FILE".into(), home().join("rumormill/key").display().to_string());
+        for variable in ["RUMORMILL_TLS_CERT", "RUMORMILL_TLS_KEY"] {
+            let path =
+                environment[variable].replace("/etc/rumormill-tls", &directory().display().to_string());
+            environment.insert(variable.into(), path);
+        }
         let settings: String = environment.iter().map(|(name, value)| format!("{name}='{value}' ")).collect();
         let node =
             Node::spawn(&machine, &machine, &address, &format!("{settings} {variables} rumormill run"));

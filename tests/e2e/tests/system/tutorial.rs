@@ -2,14 +2,15 @@
 //! Runs `docs/explore/real-nodes.md` in the same way.
 //!
 //! The pages become a single script, so the test adds no pause and repeats no command. It has a private network, so the
-//! ports are unchanged too. Every command must succeed. If a `text` block follows an `sh` block of a page, the
+//! ports are unchanged too. Its user has no key and no opt-out from the defaults. Every command must succeed. If a `text` block follows an `sh` block of a page, the
 //! last command must print that text.
 
-use crate::examples::{read, scripts, spawn};
+use crate::examples::{read, scripts};
 use crate::fixture::Group;
-use crate::machines::{in_namespace, run};
+use crate::machines::{directory, in_namespace, run, shell};
 use crate::output::output_matches;
 use crate::{Running, is_nightly, until_within};
+use rumormill_testkit::use_defaults_in;
 use std::time::Duration;
 
 const README: &str = include_str!("../../../../README.md");
@@ -47,6 +48,7 @@ pub(crate) fn gossip_on_real_nodes_prints_the_documented_output() {
             script = script.replace("--nodes 100", "--nodes 10");
         }
         check_script(&script, queries);
+        assert!(!directory().join("home/state").exists(), "an experiment has left its data behind");
     });
 }
 
@@ -62,7 +64,9 @@ fn check_path_line(line: &str) {
 
 fn check_script(script: &str, queries: Vec<Query>) {
     assert!(!queries.is_empty(), "the page shows no output");
-    let mut group = spawn(&format!("exec < /dev/null > shell.log 2>&1\n{script}"));
+    let mut command = shell(&format!("exec < /dev/null > shell.log 2>&1\n{script}"));
+    use_defaults_in(&directory().join("home"), &mut command);
+    let mut group = Group::spawn(&mut command).expect("a shell");
     let Group(Running(shell)) = &mut group;
     let status =
         until_within(SCRIPT_LIMIT, "the end of the page", || shell.try_wait().expect("poll the shell"));

@@ -287,8 +287,7 @@ pub(crate) struct RunArgs {
     /// nodes to join
     #[arg(long, value_name = "FILE", env = "RUMORMILL_CONFIG", value_parser = parse::path_value_parser())]
     pub(crate) config: Option<PathBuf>,
-    /// Node name, unique in the cluster [default: the name in the data directory, else the host name and the
-    /// port]
+    /// Node name, unique in the cluster [default: the name in --data-dir, else the host name and the port]
     #[arg(long)]
     pub(crate) name: Option<String>,
     /// Address and port for gossip, the HTTP API and the dashboard [default: 127.0.0.1:7700]
@@ -319,7 +318,8 @@ pub(crate) struct RunArgs {
     /// Cluster name; nodes of other clusters are rejected [default: rumormill]
     #[arg(long)]
     pub(crate) cluster: Option<String>,
-    /// File with the cluster keys [default: the file that `rumormill keygen` writes, if it exists]
+    /// File with the cluster keys [default: rumormill/key in your configuration directory, which a leaf or a node
+    /// on loopback without a remote seed creates]
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) key_file: Option<PathBuf>,
     /// PEM certificate to present to browsers and other nodes [default: a self-signed certificate]
@@ -331,8 +331,7 @@ pub(crate) struct RunArgs {
     /// PEM certificate of the CA that must have signed every node's certificate. Clients need no certificate
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) tls_ca: Option<PathBuf>,
-    /// Run without a cluster key, even if other machines can reach the node. Anyone who can connect can read
-    /// and write
+    /// Run without a cluster key. Anyone who can connect can read and write, and tokens are rejected
     #[arg(long)]
     pub(crate) insecure: bool,
     /// Accept no links from other nodes, and keep links to two members instead. Such a node needs no open port, so it
@@ -360,9 +359,12 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) leaf: Option<PathBuf>,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
-    /// automatically [default: keep data in memory only]
+    /// automatically [default: one for each cluster and node, under rumormill in your state directory]
     #[arg(long, value_name = "DIR", value_parser = parse::path_value_parser())]
     pub(crate) data_dir: Option<PathBuf>,
+    /// Keep no data on disk, unless a data directory is set. Port 0 implies this
+    #[arg(long)]
+    pub(crate) in_memory: bool,
     /// Open the data directory under this node's name and cluster, and remove its saved peer addresses. Use it with another
     /// --cluster to inspect a copy, or with --join to rename a node
     #[arg(long)]

@@ -5,7 +5,8 @@ use crate::args::KeygenArgs;
 use crate::support::connect::print_json;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
-use rumormill_node::trust::{Key, file};
+use anyhow::anyhow;
+use rumormill_node::trust::{Key, KeyFileError, file};
 use serde_json::json;
 use std::path::Path;
 
@@ -44,12 +45,18 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
             ),
         );
     }
-    file::create(&path)?;
+    file::create(&path).map_err(|error| match error {
+        KeyFileError::Exists(_) => anyhow!(
+            "{shown} already exists, for example because `rumormill run` has created it; copy that file to the other machines \
+             of the cluster, rotate its key with --add, or choose another file with --key-file"
+        ),
+        error => error.into(),
+    })?;
     report(
         &path,
         &format!(
             "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
-         it grants full access to the cluster.\nRestart any node that is already running, because it ignores the key and all tokens until then.\n"
+         it grants full access to the cluster.\n"
         ),
     )
 }

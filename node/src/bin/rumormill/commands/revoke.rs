@@ -33,8 +33,8 @@ pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()
     let is_keyless = is_keyless(&client).await;
     if is_keyless {
         eprintln!(
-            "warning: the node runs without a cluster key, so it ignores tokens and gives every client full access, also with \
-             this token; restart it with the key, and repeat this command"
+            "warning: the node runs without a cluster key, so every client has full access without a token; restart it \
+             without --insecure, and repeat this command"
         );
     }
     if target.json {

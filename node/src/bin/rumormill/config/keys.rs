@@ -96,6 +96,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("tls.ca", AllowedValues::Path, None),
         node("insecure", AllowedValues::Bool, Some(false.into())),
         node("data_dir", AllowedValues::Path, None),
+        node("in_memory", AllowedValues::Bool, Some(false.into())),
         node("adopt_data", AllowedValues::Bool, Some(false.into())),
         node("listen", AllowedValues::Address("127.0.0.1:7700"), Some(DEFAULT_LISTEN.into())),
         node("advertise", AllowedValues::Address("http://10.0.0.1:7700"), None),

@@ -225,6 +225,9 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
             layer.put(key, flag, values.clone().into());
         }
     }
+    if args.in_memory {
+        layer.put("in_memory", "--in-memory", true.into());
+    }
     if args.adopt_data {
         layer.put("adopt_data", "--adopt-data", true.into());
     }

@@ -45,6 +45,8 @@ pub(crate) struct Settings {
     /// `true` if the node runs without a cluster key.
     pub(crate) insecure: bool,
     pub(crate) data_dir: Option<PathBuf>,
+    /// `true` if the node has no default data directory.
+    pub(crate) in_memory: bool,
     pub(crate) adopt_data: bool,
     pub(crate) listen: String,
     pub(crate) advertise: Option<String>,
@@ -83,6 +85,13 @@ pub(crate) struct Settings {
     pub(crate) tuning: Tuning,
     /// The value and origin of every key.
     pub(crate) value_origins: Origins,
+}
+
+impl Settings {
+    pub(crate) fn listen_host_and_port(&self) -> (&str, u16) {
+        let (host, port) = self.listen.rsplit_once(':').expect("the address has been validated");
+        (host, port.parse().expect("the address has been validated"))
+    }
 }
 
 /// The dashboard directory and the settings for browser access.
@@ -271,6 +280,7 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         certificate: certificate_files(&given, path)?,
         insecure: is_set("insecure"),
         data_dir: path("data_dir")?,
+        in_memory: is_set("in_memory"),
         adopt_data: is_set("adopt_data"),
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
         advertise,

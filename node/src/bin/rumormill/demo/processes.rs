@@ -97,7 +97,7 @@ pub(crate) fn node_command(
 ) -> anyhow::Result<Command> {
     let program = std::env::current_exe().context("failed to locate the rumormill executable")?;
     let mut command = Command::new(program);
-    command.args(["run", "--until-stdin-ends", "--name", &spec.name]);
+    command.args(["run", "--until-stdin-ends", "--in-memory", "--name", &spec.name]);
     command.args(["--listen", &spec.listen.to_string()]);
     match key_file {
         Some(path) => command.arg("--key-file").arg(path),

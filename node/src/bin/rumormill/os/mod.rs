@@ -12,6 +12,7 @@ pub(crate) mod limited_process;
 pub(crate) mod mounts;
 pub(crate) mod process_group;
 pub(crate) mod signals;
+pub(crate) mod state_directory;
 pub(crate) mod systemd;
 pub(crate) mod working_directories;
 

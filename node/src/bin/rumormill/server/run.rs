@@ -5,18 +5,17 @@
 //! requested leave. So does a node that is stopped while it cannot save its latest changes.
 
 use super::checks::DeclaredInstances;
-use super::start_error;
+use super::{data_dir, keys, start_error};
 use crate::args::{NODE_CONFIG_VARIABLE, RunArgs};
 use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
 use crate::os::systemd;
 use crate::support::connect::{connector, warn_of_missing_port};
 use crate::support::exit::ExitError;
-use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
+use crate::support::output;
 use anyhow::{Context, anyhow};
-use rumormill_agent::misconfiguration::Misconfiguration;
 use rumormill_core::Address;
 use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
@@ -27,6 +26,7 @@ use rumormill_node::trust::{KeyFileError, Keys};
 use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle, Stopped};
 use std::io::{IsTerminal, stdin};
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -46,8 +46,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         .history_retention(Duration::from_millis(settings.history_retention_ms))
         .log(log.clone());
     builder = settings.dashboard.apply_to(builder);
-    let keys =
-        if settings.insecure { None } else { key_file::find_cluster_keys(settings.key_file.as_deref())? };
+    let keys = keys::find_or_create(&settings)?;
     let key_file = keys.as_ref().map_or_else(|| "none".to_owned(), |(path, _)| path.display().to_string());
     if let Some((_, keys)) = &keys {
         builder = builder.keys(keys.clone());
@@ -55,7 +54,6 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(file) = settings.key_file.clone().or_else(default_path) {
         builder = builder.client_key_file(file);
     }
-    let has_key = keys.is_some();
     let mut watched = KeyFileWatcher::new(keys);
     if settings.insecure {
         builder = builder.insecure();
@@ -63,11 +61,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(path) = &settings.fleet_key_file {
         builder = builder.fleet_keys(file::read(path).context("cannot use the fleet key file")?);
     }
-    if let Some(path) = &settings.leaf {
-        let leaf = LeafFile::read(path);
-        builder = builder.leaf(leaf.map_err(|error| {
-            ExitError::usage(format!("cannot use the leaf file {}: {error}", path.display()))
-        })?);
+    let leaf = settings.leaf.as_deref().map(read_leaf_file).transpose()?;
+    let default_data_dir = data_dir::default_path(&settings, leaf.as_ref().map(LeafFile::name))?;
+    if let Some(leaf) = leaf {
+        builder = builder.leaf(leaf);
     }
     if let Some(files) = &settings.certificate {
         builder = builder.certificate(files.clone());
@@ -75,8 +72,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(name) = &settings.name {
         builder = builder.name(name);
     }
-    if let Some(folder) = &settings.data_dir {
+    let data_dir = settings.data_dir.clone().or(default_data_dir);
+    if let Some(folder) = &data_dir {
         builder = builder.data_dir(folder).adopt_data(settings.adopt_data);
+        builder = builder.ignore_stored_name(settings.data_dir.is_none());
     }
     if let Some(bytes) = settings.store_memory_max {
         builder = builder.store_memory_max(bytes);
@@ -123,15 +122,14 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         (None, true) => "outbound-only",
         (None, false) => node.address().as_str(),
     };
-    info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, pid = std::process::id(), "started");
-    if settings.leaf.is_some() {
-        warn_of_incomplete_leaf_setup(&settings, has_key);
-    }
+    let shown_data_dir =
+        data_dir.as_ref().map_or_else(|| "none".to_owned(), |path| path.display().to_string());
+    info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, data_dir = shown_data_dir, pid = std::process::id(), "started");
     for address in settings.join.iter().chain(&settings.advertise) {
         warn_of_missing_port(address);
     }
     // With the operator's certificate, programs can send their tokens over HTTPS.
-    if has_key && settings.certificate.is_none() && !serves_loopback(node.local_addr()) {
+    if !settings.insecure && settings.certificate.is_none() && !serves_loopback(node.local_addr()) {
         warn!(
             target: "rumormill::run",
             listen = settings.listen,
@@ -146,11 +144,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(pause) = consul_pause {
         tokio::spawn(resume_consul_after_first_checks(pause, node.clone()));
     }
-    if !has_key && !settings.insecure {
-        tokio::spawn(warn_of_new_key_file(node.clone()));
-    }
     tokio::spawn(notify_systemd_of_start(node.clone()));
     let in_terminal = stdin().is_terminal();
+    // A parent process stops all nodes together, as a demo does.
+    let can_lose_keys = data_dir.is_none() && settings.leaf.is_none() && !args.until_stdin_ends;
     let parent = wait_for_stdin_close(args.until_stdin_ends);
     tokio::pin!(parent);
     loop {
@@ -161,7 +158,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
                     drain(&node, &settings, &mut ends).await;
                 }
                 leave(&node, &settings, &mut ends).await;
-                warn_of_unreplicated_keys(&node, &args, &settings).await;
+                if can_lose_keys {
+                    warn_of_unreplicated_keys(&node).await;
+                }
                 break;
             }
             () = hangups.next() => {
@@ -182,7 +181,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
                 break;
             }
             ending = node.exited() => {
-                warn_of_unreplicated_keys(&node, &args, &settings).await;
+                if can_lose_keys {
+                    warn_of_unreplicated_keys(&node).await;
+                }
                 node.shutdown().await;
                 return match ending {
                     ExitReason::NameTaken { other } => Err(name_conflict_error(&node, other)),
@@ -195,6 +196,30 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     node.shutdown_checked().await.map_err(flush_error)?;
     info!(target: "rumormill::run", "stopped");
     Ok(())
+}
+
+/// Prints the settings with their origins, and the default data directory if the node would use it.
+pub(crate) fn print_config(args: &RunArgs, mut settings: Settings) -> anyhow::Result<()> {
+    if let Some(path) = find_default_data_dir(&settings) {
+        let value = (Some(path.to_string_lossy().into()), config::DEFAULT.to_owned());
+        settings.value_origins.insert("data_dir".to_owned(), value);
+    }
+    if args.json {
+        output::print(&format!("{}\n", config::as_json(&settings.value_origins)))
+    } else {
+        output::print(&config::as_yaml(&settings.value_origins))
+    }
+}
+
+/// Ignores errors, because a configuration is often checked by another user than the node's, or on another machine.
+fn find_default_data_dir(settings: &Settings) -> Option<PathBuf> {
+    let leaf = settings.leaf.as_deref().map(LeafFile::read).transpose().ok()?;
+    data_dir::default_path(settings, leaf.as_ref().map(LeafFile::name)).ok()?
+}
+
+fn read_leaf_file(path: &Path) -> anyhow::Result<LeafFile> {
+    LeafFile::read(path)
+        .map_err(|error| ExitError::usage(format!("cannot use the leaf file {}: {error}", path.display())))
 }
 
 fn serves_loopback(listen: SocketAddr) -> bool {
@@ -212,24 +237,6 @@ fn warn_of_ignored_node_config(args: &RunArgs) {
             "this node has no configuration file, because only other commands read {NODE_CONFIG_VARIABLE}; to start it with that file, add --config FILE"
         );
     }
-}
-
-fn warn_of_incomplete_leaf_setup(settings: &Settings, has_key: bool) {
-    if settings.data_dir.is_none() {
-        warn!(target: "rumormill::run", "the leaf has no data directory, so it has no keys after a restart without a network; add --data-dir");
-    }
-    if !has_key {
-        warn!(
-            target: "rumormill::run",
-            "the leaf has no local key, so every local user can read its keys and stop it; run `rumormill keygen` on this machine, and give its programs tokens"
-        );
-    }
-}
-
-/// Warns once `keygen` has run. A node cannot adopt its first key while it runs, because its peers and clients have none.
-async fn warn_of_new_key_file(node: NodeHandle) {
-    let path = key_file::wait_for_default_file().await.display().to_string();
-    node.report_misconfiguration(Misconfiguration::UnusedKeyFile { path }).await;
 }
 
 /// Ends the start of the unit when the node is ready or has stalled, so that a machine without a network finishes its boot.
@@ -286,12 +293,18 @@ async fn start_with_dns(
     consul: Option<ConsulServer>,
     settings: &Settings,
 ) -> anyhow::Result<(NodeHandle, Option<DnsServer>)> {
-    let start = async || match consul {
-        Some(consul) => builder.start_with_consul(consul).await,
-        None => builder.start().await,
+    let start = async || {
+        let started = match consul {
+            Some(consul) => builder.start_with_consul(consul).await,
+            None => builder.start().await,
+        };
+        started.map_err(|error| match settings.data_dir {
+            Some(_) => start_error::explain(error),
+            None => start_error::explain_with_default_data_dir(error),
+        })
     };
     let Some(listen) = &settings.dns_listen else {
-        return Ok((start().await.map_err(start_error::explain)?, None));
+        return Ok((start().await?, None));
     };
     let dns = DnsServer::bind(listen).await;
     let dns =
@@ -307,7 +320,7 @@ async fn start_with_dns(
             "DNS is unauthenticated: anyone who can reach this address can look up nodes and services"
         );
     }
-    let node = start().await.map_err(start_error::explain)?;
+    let node = start().await?;
     Ok((node, Some(dns)))
 }
 
@@ -344,14 +357,9 @@ async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Termi
     }
 }
 
-/// Warns about keys that no other node is known to have. There is no warning if the node has a data
-/// directory, or if a parent process stops all nodes together, as a demo does.
-async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
-    if let Ok(keys @ 1..) = node.unreplicated_keys().await
-        && settings.data_dir.is_none()
-        && settings.leaf.is_none()
-        && !args.until_stdin_ends
-    {
+/// Warns about keys that no other node is known to have.
+async fn warn_of_unreplicated_keys(node: &NodeHandle) {
+    if let Ok(keys @ 1..) = node.unreplicated_keys().await {
         let status = node.status().await;
         let has_other_member =
             status.is_ok_and(|status| status.members.keys().any(|status| status.is_active()));

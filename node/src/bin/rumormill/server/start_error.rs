@@ -1,10 +1,25 @@
 //! Turns a node's start errors into messages that name the flag to change.
 
+use super::data_dir;
 use crate::support::exit::ExitError;
 use anyhow::anyhow;
 use rumormill_disk::OpenError;
 use rumormill_node::StartError;
 use std::io;
+
+/// Like [`explain`], for a node whose operator has not chosen its data directory.
+pub(super) fn explain_with_default_data_dir(error: StartError) -> anyhow::Error {
+    match error {
+        StartError::Disk { source: OpenError::Refused(_), .. } => {
+            ExitError::usage(format!("cannot use the default data directory {error}; {}", data_dir::ADVICE))
+        }
+        StartError::Disk { source: OpenError::InUse, folder } => anyhow!(
+            "{}: another node with this name is running; choose another name with --name, or stop that node",
+            folder.display()
+        ),
+        error => explain(error),
+    }
+}
 
 pub(crate) fn explain(error: StartError) -> anyhow::Error {
     match error {
@@ -26,9 +41,8 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
             let example = format!("--advertise http://THIS-HOST:{}", local.port());
             ExitError::usage(format!("{error}; set one with --advertise, for example {example}"))
         }
-        StartError::NoKey(_) => ExitError::usage(format!(
-            "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster (a leaf needs \
-             its own), or allow unauthenticated access with --insecure"
+        StartError::NoKey(why) => ExitError::usage(format!(
+            "nodes without a cluster key must be reachable only from their own machine, but {why} exposes them to others"
         )),
         StartError::OutOfReach(_) => ExitError::usage(format!(
             "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \
@@ -41,7 +55,7 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
             ExitError::usage(format!("{error}; add --outbound-only, or remove the setting"))
         }
         StartError::TunnelWithoutKey => ExitError::usage(format!(
-            "{error}; create one with `rumormill keygen`, and copy it to all machines of the cluster"
+            "{error}; remove --insecure, create a key with `rumormill keygen`, and copy it to all machines of the cluster"
         )),
         StartError::NotForLeaf(_) => {
             ExitError::usage(format!("{error}; remove that from its flags and its configuration file"))

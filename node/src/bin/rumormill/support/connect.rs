@@ -152,7 +152,7 @@ pub(crate) fn has_live_peer(status: &ExtendedStatus) -> bool {
     status.base.members.get(&Status::Alive).is_some_and(|count| *count > 1)
 }
 
-/// Returns `true` if the node is known to run without a cluster key, so that it ignores tokens and roles.
+/// Returns `true` if the node is known to run without a cluster key, so that it enforces no tokens or roles.
 pub(crate) async fn is_keyless(client: &Client) -> bool {
     let status = client.get::<StatusView>("status").await;
     status.is_ok_and(|status| status.protection != Protection::Key)

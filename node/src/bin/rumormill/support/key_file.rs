@@ -1,6 +1,6 @@
 //! Locates the cluster key file and watches it for changes.
 //!
-//! Without an explicit path, the default location is used, which is where `keygen` and `demo` create the
+//! Without an explicit path, the default location is used, which is where `keygen`, `run` and `demo` create the
 //! file.
 
 use crate::args::KeyArgs;
@@ -8,7 +8,7 @@ use anyhow::Context;
 use rumormill_node::trust::{KeyFileError, Keys, file};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// Polling interval for the key file. It is short enough for an operator to wait for, and its cost is
 /// negligible.
@@ -26,16 +26,6 @@ pub(crate) fn find_path(named: Option<&Path>) -> Option<PathBuf> {
     match named {
         Some(path) => Some(path.to_owned()),
         None => file::default_path().filter(|path| path.exists()),
-    }
-}
-
-/// Waits until the default key file exists, and returns its path.
-pub(crate) async fn wait_for_default_file() -> PathBuf {
-    loop {
-        sleep(POLL_INTERVAL).await;
-        if let Some(path) = find_path(None) {
-            return path;
-        }
     }
 }
 

@@ -4,12 +4,12 @@ use super::etcd::EtcdClient;
 use super::nats::NatsClient;
 use crate::connection::{Connection, REQUEST_TIMEOUT, Request};
 use anyhow::{Context, Result, bail};
-use rumormill_testkit::{Process, consecutive_ports, loopback, stdout_of, usage};
+use rumormill_testkit::{Binary, Process, consecutive_ports, loopback, stdout_of, usage};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
@@ -69,7 +69,7 @@ struct Ports {
 /// Up to three nodes. Dropping the cluster kills them and removes their files.
 pub(crate) struct Cluster {
     system: System,
-    program: PathBuf,
+    binary: Binary,
     directory: PathBuf,
     has_data_directories: bool,
     ports: Vec<Ports>,
@@ -96,7 +96,7 @@ impl Cluster {
         }
         let mut cluster = Self {
             system,
-            program: std::path::absolute(program)?,
+            binary: Binary::new(program, &directory)?,
             directory,
             has_data_directories,
             ports,
@@ -114,10 +114,9 @@ impl Cluster {
 
     /// Returns a command whose environment cannot point it at the user's own configuration or cluster.
     pub(crate) fn command(&self) -> Command {
-        let mut command = Command::new(&self.program);
-        command.env_clear().env("HOME", &self.directory).env("XDG_CONFIG_HOME", &self.directory);
-        command.current_dir(&self.directory).stdin(Stdio::null());
-        command
+        let mut command = Command::new(self.binary.path());
+        command.env_clear().env("HOME", &self.directory).current_dir(&self.directory);
+        self.binary.configure(command)
     }
 
     /// Returns Rumormill's `Authorization` header.
