@@ -390,8 +390,10 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
     let variables =
         plain.lines().filter_map(|line| line.split(':').next()).filter(|name| !name.contains([' ', '#']));
     for name in variables.chain(["config"]) {
-        let output =
-            print_config().env(format!("RUMORMILL_{}", name.to_uppercase()), "").output().expect("run rumormill");
+        let output = print_config()
+            .env(format!("RUMORMILL_{}", name.to_uppercase()), "")
+            .output()
+            .expect("run rumormill");
         assert_eq!((text(&output.stdout), text(&output.stderr)), (plain.clone(), String::new()), "{name}");
     }
     for neighbour in ["STATSD_PORT_8125_UDP_PROTO", "STATSD_PORT_8125_SCTP_PORT", "WEB_PORT_80_TCP_ADDR"] {

@@ -42,7 +42,9 @@ impl Leaf {
         let script = format!("{}.sh", self.processes.len());
         let content = format!("mount --bind ../hosts /etc/hosts; exec {command} >> {script}.log 2>&1");
         fs::write(directory().join(name).join(&script), content).expect("write the script");
-        let variables = format!("-u RUMORMILL_IN_MEMORY NAME={name} XDG_CONFIG_HOME=$PWD XDG_STATE_HOME=$PWD RUMORMILL_CA_FILE=../ca.pem");
+        let variables = format!(
+            "-u RUMORMILL_IN_MEMORY NAME={name} XDG_CONFIG_HOME=$PWD XDG_STATE_HOME=$PWD RUMORMILL_CA_FILE=../ca.pem"
+        );
         let mut command =
             shell(&format!("cd {name}; exec ip netns exec {name} env {variables} sh -e {script}"));
         self.processes.push(Group::spawn(&mut command).expect("a shell"));
