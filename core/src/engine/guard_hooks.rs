@@ -38,8 +38,7 @@ impl<S: State> Engine<S> {
     /// Returns the seeds that have not responded, and are not members either. Saved contacts do not count.
     #[doc(hidden)]
     pub fn unanswered_seeds(&self) -> Vec<Address> {
-        let unanswered = self.other_seeds().filter(|seed| self.found_at(seed).is_none());
-        unanswered.filter(|seed| !self.is_member_address(seed)).cloned().collect()
+        self.other_seeds().filter(|seed| self.is_unanswered(seed)).map(|seed| seed.address.clone()).collect()
     }
 
     /// Returns `true` if a seed may still lead to a cluster whose data this node has not received.
@@ -47,10 +46,6 @@ impl<S: State> Engine<S> {
     pub fn may_find_cluster_at_seeds(&self) -> bool {
         self.other_seeds().next().is_some()
             && (self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
-    }
-
-    fn other_seeds(&self) -> impl Iterator<Item = &Address> {
-        self.seeds.configured_addresses().filter(|seed| Some(*seed) != self.config.address.as_ref())
     }
 
     /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.

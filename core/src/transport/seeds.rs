@@ -31,13 +31,21 @@ pub(crate) struct Seed {
     /// Whether the address leads to this node itself.
     is_self: bool,
     /// Whether an operator has added the address to a running node.
-    is_requested: bool,
+    pub(crate) is_requested: bool,
     /// Whether the address is only a contact that an earlier generation has saved.
     is_contact: bool,
     /// The number of dials that led to a node that was already connected.
     duplicate_links: u32,
     /// When the address may be dialled again although its last responder is connected.
     pub(crate) next_duplicate_dial_at: Instant,
+}
+
+impl Seed {
+    /// Returns the URL of a seed whose name has been resolved, and whether the IP address in its fragment is IPv6.
+    fn pinned_family(&self) -> Option<(&str, bool)> {
+        let (url, number) = self.address.as_str().split_once('#')?;
+        Some((url, number.contains(':')))
+    }
 }
 
 impl Seeds {
@@ -140,9 +148,18 @@ impl Seeds {
         self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact).map(|seed| &seed.address)
     }
 
-    /// Returns the seeds of the node's configuration, except those that lead to the node itself.
-    pub(crate) fn configured_at_startup(&self) -> impl Iterator<Item = &Seed> {
-        self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact && !seed.is_requested)
+    /// Returns the seeds from which the node can expect a response. These exclude itself and its saved contacts.
+    pub(crate) fn expected(&self) -> impl Iterator<Item = &Seed> {
+        self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact && !self.is_in_unused_family(seed))
+    }
+
+    /// Returns `true` if the seed has not responded, but all addresses of its name in the other IP family have. Nodes often listen on
+    /// only one of the families of a name such as `localhost`.
+    fn is_in_unused_family(&self, seed: &Seed) -> bool {
+        let (None, Some((url, is_ipv6))) = (&seed.last_responder, seed.pinned_family()) else { return false };
+        let mut others =
+            self.list.iter().filter(|other| other.pinned_family() == Some((url, !is_ipv6))).peekable();
+        others.peek().is_some() && others.all(|other| other.is_self || other.last_responder.is_some())
     }
 
     pub(crate) fn mark_as_requested(&mut self, address: &Address) {
@@ -218,6 +235,19 @@ mod tests {
         }
         seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
         assert_eq!(seeds.due_for_dial(Instant::ZERO + Duration::from_secs(2)).count(), 1);
+    }
+
+    #[test]
+    fn name_needs_responses_in_only_one_ip_family() {
+        let address = |number: &str| Address::new(&alloc::format!("ws://nodes:1/#{number}")).expect("valid");
+        let mut seeds = Seeds::default();
+        for number in ["10.0.0.1", "10.0.0.2", "fd00::1", "fd00::2"] {
+            seeds.add(address(number));
+        }
+        seeds.mark_as_own_address(&address("10.0.0.1"));
+        assert_eq!(seeds.expected().count(), 3);
+        seeds.on_node_responded(&address("10.0.0.2"), &NodeId::new("b").expect("valid"));
+        assert_eq!(seeds.expected().map(|seed| &seed.address).collect::<Vec<_>>(), [&address("10.0.0.2")]);
     }
 
     #[test]

@@ -246,7 +246,11 @@ impl Cluster {
         let has_left =
             |seed: usize| nodes.get(seed).is_some_and(|node| node.0.exit_reason.borrow().is_some());
         let network = self.network.state();
-        seeds.retain(|seed| network.hosts.get(seed).is_none_or(|host| host.listener.is_some()));
+        // A new cluster would wait for a seed that never responds.
+        seeds.retain(|seed| match network.hosts.get(seed) {
+            Some(host) => host.listener.is_some(),
+            None => self.settings.node_builder(*seed, 0).accepts_links(),
+        });
         seeds.sort_by_key(|seed| !network.hosts.contains_key(seed) || has_left(*seed));
         seeds.truncate(SEEDS_MAX);
         seeds

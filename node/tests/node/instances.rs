@@ -334,9 +334,9 @@ async fn node_that_requires_a_seed_reports_nothing_as_absent_until_it_has_joined
         status("PUT", "/api/v1/keys/local", r#"{"value":1}"#),
         status("GET", "/api/v1/members", ""),
         status("DELETE", "/api/v1/members/seed", ""),
-        async { assert!(waiting.set("local", 1).await.is_err()) },
+        async { assert!(waiting.set("local", 1).await.is_ok()) },
     );
-    assert_eq!(statuses, (503, 503, 503, 200, 503, ()));
+    assert_eq!(statuses, (503, 503, 200, 200, 503, ()));
 
     let seed = node("seed").start().await.expect("the node starts");
     seed.set("colour", "blue").await.expect("set");

@@ -147,13 +147,21 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Returns the seeds besides this node from which it expects a response.
+    pub(in crate::engine) fn other_seeds(&self) -> impl Iterator<Item = &Seed> {
+        self.seeds.expected().filter(|seed| Some(&seed.address) != self.config.address.as_ref())
+    }
+
     fn seeds_from_startup(&self) -> impl Iterator<Item = &Seed> {
-        self.seeds.configured_at_startup().filter(|seed| Some(&seed.address) != self.config.address.as_ref())
+        self.other_seeds().filter(|seed| !seed.is_requested)
     }
 
     fn unresponsive_seeds(&self) -> impl Iterator<Item = &Address> {
-        let unanswered = self.seeds_from_startup().filter(|seed| seed.last_responder.is_none());
-        unanswered.map(|seed| &seed.address).filter(|address| !self.is_member_address(address))
+        self.seeds_from_startup().filter(|seed| self.is_unanswered(seed)).map(|seed| &seed.address)
+    }
+
+    pub(in crate::engine) fn is_unanswered(&self, seed: &Seed) -> bool {
+        seed.last_responder.is_none() && !self.is_member_address(&seed.address)
     }
 
     /// Returns `true` if another active member has this address. Such a seed is not dialled.

@@ -75,7 +75,7 @@ pub(super) fn routes() -> Routes {
         )
         .api_route(
             endpoint!(forget),
-            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready),
         )
         .api_route(
             endpoint!(leave_member),

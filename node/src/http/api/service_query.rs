@@ -50,10 +50,6 @@ impl ServiceQuery {
         Ok(query)
     }
 
-    pub(in crate::http) fn selects_all(&self) -> bool {
-        self.name.is_none() && self.labels.is_empty() && self.tags.is_empty() && !self.selects_healthiest
-    }
-
     /// Returns the positions of the selected instances in the catalog, in ascending order.
     pub(in crate::http) fn matching_indexes(&self, catalog: &Catalog) -> Vec<usize> {
         let instances = &catalog.instances;

@@ -27,9 +27,11 @@ fn file_size_limit_is_reported_as_a_disk_error() {
     let limit = Rlimit { current: Some(1), maximum: Some(1) };
     rustix::process::prlimit(Some(Pid::from_child(&fixture.node.running.0)), Resource::Fsize, limit)
         .expect("set the limit");
-    fixture.run("rumormill set a 1");
+    fixture.fails("rumormill set a 1", 1, "File too large");
     until("the disk error", || fixture.node.logged("failed to write to disk"));
-    assert_eq!(fixture.node.request(&["get", "a"])["value"], "1");
+    fixture.fails("rumormill set b 1", 1, "nothing was written");
+    fixture.fails("rumormill get b", 3, "does not exist");
+    fixture.fails("rumormill del a", 1, "is not on disk yet");
 }
 
 /// `script` provides the terminal.

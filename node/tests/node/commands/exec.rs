@@ -104,7 +104,7 @@ fn restart_with_empty_store_is_not_reported_as_deletion() {
     fixture.holds("out", "a=1\n");
     super::signal(Signal::STOP, other.node.running.0.id());
     fixture.restart_node();
-    fixture.wait_for_text("log", "has not reached a peer yet");
+    fixture.wait_for_text("log", "has never synchronised");
     super::signal(Signal::CONT, other.node.running.0.id());
     other.run("rumormill set b 1");
     fixture.holds("out", "a=1\nb=1\n");

@@ -51,6 +51,14 @@ fn node_whose_seed_is_down_reports_nothing_as_absent() {
     fixture.holds("users", "0");
 }
 
+/// `localhost` usually has an IPv6 address too, at which the node does not listen.
+#[test]
+fn node_that_is_its_own_only_seed_does_not_wait() {
+    let address = free_ports(1);
+    let node = Process::start("own-seed", &address, &["--join", &address.replace("127.0.0.1", "localhost")]);
+    until("readiness", || probe(&node, "/readyz").starts_with("HTTP/1.1 200").then_some(()));
+}
+
 #[test]
 fn accept_loss_and_a_forced_restore_end_the_wait_across_restarts() {
     std::thread::scope(|scope| {
@@ -60,7 +68,7 @@ fn accept_loss_and_a_forced_restore_end_the_wait_across_restarts() {
             scope.spawn(move || {
                 let (mut fixture, _) = start_before_its_peer(name, "");
                 fixture.run(&format!("rumormill {command}"));
-                fixture.fails("rumormill get missing", 1, "does not exist");
+                fixture.fails("rumormill get missing", 3, "does not exist");
                 fixture.restart_node();
                 assert_eq!(fixture.node.request(&["status"])["sync"].get("awaits_seed"), None);
                 wait_until_ready(&fixture);

@@ -166,12 +166,13 @@ fn logged_join_failures(node: &Process, level: &str) -> usize {
 
 /// See fabric8io/elasticsearch-cloud-kubernetes #90.
 #[test]
-fn node_with_unreachable_seeds_eventually_becomes_ready() {
+fn node_with_unreachable_seeds_becomes_ready_on_request() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
     let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("a response");
     assert_eq!(status, 503, "{answer}");
-    assert!(answer.contains("has not reached a peer yet"), "{answer}");
-    until("the node to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
+    assert!(answer.contains("is waiting for ws://127.0.0.1:9"), "{answer}");
+    assert_eq!(code(&node.url, "POST", "/api/v1/sync/accept-loss", ""), Some(200));
+    assert_eq!(code(&node.url, "GET", "/readyz?complete", ""), Some(200));
 }
 
 /// See data-fair/data-fair PR 473 and hashicorp/nomad #2441.

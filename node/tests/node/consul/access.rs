@@ -164,7 +164,7 @@ async fn data_endpoints_respond_with_503_until_the_node_is_ready() {
     let (key, services, health) =
         tokio::join!(agent.get("kv/k"), agent.get("catalog/services"), agent.get("health/service/web"));
     for response in [key, services, health] {
-        check_error(&response, 503, "retry later");
+        check_error(&response, 503, "has never synchronised");
         assert_eq!(response.headers["retry-after"], "1");
     }
 }

@@ -117,6 +117,7 @@ async fn update_writes_only_after_a_change(mut network: Network) {
 async fn node_that_has_left_reads_and_a_stopped_one_fails(mut network: Network) {
     let node = network.start_node().await;
     node.set("color", "blue").await.expect("set");
+    node.synced().await.expect("the node runs");
     node.leave().await.expect("leave");
     assert_eq!(node.get("color").await, Ok(Some(json!("blue"))));
     assert_eq!(node.get("absent").await, Ok(None));

@@ -103,7 +103,8 @@ async fn each_side_of_a_partition_converges_and_a_third_node_relays() {
 #[tokio::test(start_paused = true)]
 async fn crash_loses_exactly_the_writes_that_were_neither_sent_nor_saved() {
     for (is_persistent, expected) in [(true, json!(["saved", "sent"])), (false, json!(["sent"]))] {
-        let cluster = Cluster::builder().persistent(is_persistent).start(2).await;
+        let builder = Cluster::builder().persistent(is_persistent);
+        let cluster = builder.configure(|_, node| node.durable(false)).start(2).await;
         let node = cluster.node(1);
         node.set("sent", 1).await.expect("set");
         cluster.converged().await;
@@ -151,7 +152,7 @@ async fn cluster_that_cannot_converge_names_the_difference() {
 
 #[tokio::test(start_paused = true)]
 async fn flush_that_races_with_a_crash_succeeds_only_if_the_write_survives() {
-    let cluster = Cluster::builder().persistent(true).start(1).await;
+    let cluster = Cluster::builder().persistent(true).configure(|_, node| node.durable(false)).start(1).await;
     for yields in 0..8 {
         let node = cluster.node(0);
         node.set("k", yields).await.expect("set");

@@ -3,7 +3,7 @@
 use crate::product::cluster::Cluster;
 use crate::product::support::{CONFIG, SHOP, key, node_id};
 use rumormill_agent::convert;
-use rumormill_agent::request::DecideHeld;
+use rumormill_agent::request::{AcceptDataLoss, DecideHeld};
 use rumormill_agent::reserved::is_listed;
 use rumormill_agent::tokens::REVOKED_PREFIX;
 use rumormill_api::held::Decision;
@@ -37,6 +37,13 @@ impl Cluster {
             }
             assert!(self.now < deadline, "after healing, {problem}");
             self.run(Duration::from_secs(1));
+        }
+    }
+
+    /// Accepts the loss of a stalled sync. A wait for a seed must end without an operator once the faults have healed.
+    pub(crate) fn accept_loss_if_incomplete(&mut self, node: usize) {
+        if !self.agent(node).engine().awaits_seed() {
+            self.request(node, AcceptDataLoss);
         }
     }
 

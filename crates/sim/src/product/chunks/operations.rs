@@ -9,7 +9,7 @@ use crate::product::support::{BUNDLE, SITE, key};
 use crate::swarm::picker::Picker;
 use rumormill_agent::chunks::{ChunkHash, manifest_of, missing_chunks, retained_manifests};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::request::{AcceptDataLoss, Deploy, PurgeKey, RollBackBundle, UploadChunks};
+use rumormill_agent::request::{Deploy, PurgeKey, RollBackBundle, UploadChunks};
 use rumormill_agent::revisions::RevisionError;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::revisions::BundleRollback;
@@ -154,7 +154,7 @@ impl Operator {
         self.cluster.run_until_all_pass(|cluster, node| {
             cluster.abort_deployments();
             cluster.check_members(node)?;
-            cluster.request(node, AcceptDataLoss);
+            cluster.accept_loss_if_incomplete(node);
             let is_idle = !cluster.has_pending_requests() && cluster.running_deployment(node).is_none();
             let is_equal = cluster.store(node).version() == cluster.store(0).version();
             if is_idle && is_equal && cluster.process(node).is_synced() {

@@ -29,12 +29,19 @@ pub(crate) struct Disk {
     /// The time up to which the history file is certain to describe the node's clock.
     pub(super) history_saved_until: Instant,
     pub(crate) fault: Option<DiskFault>,
+    /// Whether each process with this disk has had another seed, and none has met a peer.
+    pub(super) has_only_waited: bool,
 }
 
 impl Disk {
     /// Returns a snapshot of the store's file.
     pub(crate) fn copy(&self) -> Self {
-        Self { records: self.records.clone(), contacts: self.contacts.clone(), ..Self::default() }
+        Self {
+            records: self.records.clone(),
+            contacts: self.contacts.clone(),
+            has_only_waited: self.has_only_waited,
+            ..Self::default()
+        }
     }
 }
 

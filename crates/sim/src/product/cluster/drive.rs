@@ -122,6 +122,9 @@ impl Cluster {
                 )) => {
                     self.log(node, format_args!("{event:?}"));
                 }
+                Output::Engine(EngineOutput::Event(Event::LinkUp { .. })) => {
+                    self.hosts[node].disk.has_only_waited = false;
+                }
                 Output::Engine(EngineOutput::Dial { link, address }) => self.dial(node, link, &address),
                 Output::Engine(EngineOutput::Send { link, frame }) => {
                     self.send(node, link, metadata.take().unwrap_or(GUARD_FRAME), frame);
@@ -145,6 +148,8 @@ impl Cluster {
         if has_changed {
             self.observe_store(node);
         }
+        let is_guessing = self.hosts[node].disk.has_only_waited && self.agent(node).has_data();
+        assert!(!is_guessing, "n{node} responds for a cluster that it has never reached");
         let process = self.hosts[node].process.as_mut().expect("the node is running");
         let engine = process.agent.engine();
         if self.options.tracks_writes {

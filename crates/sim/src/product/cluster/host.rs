@@ -163,6 +163,10 @@ impl Host {
         let (recovered, savers) = self.recover(store, release, options.history, wall);
         let start_marks = recovered.start_marks.clone();
 
+        let has_other_seed = seeds.iter().any(|seed| *seed != own_address);
+        self.disk.has_only_waited =
+            has_other_seed && (self.disk.has_only_waited || self.disk.records.is_empty());
+
         let contacts = self.disk.contacts.clone();
         let has_disk = !self.is_diskless && !self.is_pod;
         let agent_config = AgentConfig {

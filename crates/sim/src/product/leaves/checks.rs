@@ -5,7 +5,7 @@ use crate::product::cluster::{Cluster, Stop};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::leaf_hub::LeafRefusal;
-use rumormill_agent::request::{AcceptDataLoss, RemoveLeaf};
+use rumormill_agent::request::RemoveLeaf;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::LeafView;
 use rumormill_core::store::{Key, Value};
@@ -23,7 +23,7 @@ impl Operator {
             }
             cluster.abort_deployments();
             cluster.merge_held_nodes();
-            cluster.request(node, AcceptDataLoss);
+            cluster.accept_loss_if_incomplete(node);
             let is_equal = cluster.store(node).version() == cluster.store(0).version();
             let is_settled =
                 is_equal && cluster.process(node).is_synced() && cluster.running_deployment(node).is_none();

@@ -4,7 +4,7 @@ use super::state::{Counts, Fault, Operator};
 use crate::product::cluster::{Release, Stop};
 use crate::product::support::{CONFIG, SHOP, key};
 use crate::scenario::Symptom;
-use rumormill_agent::request::{AcceptDataLoss, StartRollout};
+use rumormill_agent::request::StartRollout;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::RolloutRequest;
 use rumormill_core::Duration;
@@ -129,7 +129,7 @@ impl Operator {
         let config = key(CONFIG);
         // A node can accept a loss only after its own first sync has timed out.
         self.cluster.run_until_all_pass(|cluster, node| {
-            cluster.request(node, AcceptDataLoss);
+            cluster.accept_loss_if_incomplete(node);
             if cluster.process(node).is_synced() { Ok(()) } else { Err(format!("n{node} is not synced")) }
         });
         for node in self.cluster.running() {
