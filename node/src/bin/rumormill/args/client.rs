@@ -140,9 +140,9 @@ pub(crate) enum ClientCommand {
     Backup(BackupArgs),
     /// Restore missing keys and missing set elements from a backup, keeping existing values
     Restore(RestoreArgs),
-    /// Mark an incomplete node as synced after its missing data has been permanently lost
+    /// End a node's wait for its seeds or for missing data, if the cluster is new or the data is lost
     #[command(
-        after_help = "Prefer reconnecting a node that has the data. Otherwise run this on each incomplete node, then \
+        after_help = "Prefer reconnecting a node that has the data. Otherwise run this on one waiting node, or on each incomplete one. Then \
                       restore a backup and repeat any token revocations that may have been lost.\n\n\
                       Examples:\n  rumormill accept-loss --url http://10.0.0.2:7700"
     )]
@@ -274,8 +274,8 @@ pub(crate) struct RestoreArgs {
     /// they are listed and nothing is written
     #[arg(long)]
     pub(crate) skip_unsupported: bool,
-    /// Restore even if the node is known to be missing data. If that data returns, counters are counted twice
-    /// and newer values are replaced
+    /// Restore even if the node waits for its seeds or for missing data, and end that wait. If the data returns, counters are
+    /// counted twice and newer values are replaced
     #[arg(id = "force", long = "force")]
     pub(crate) allow_incomplete_store: bool,
     #[command(flatten)]
