@@ -157,9 +157,21 @@ impl Run {
         }
     }
 
+    /// Starts a node whose seeds include the first one, even if that is down. An empty machine without such a seed, which the
+    /// rebuilt cluster has never met, would begin a cluster of its own.
+    fn start_after_restore(&mut self, node: usize) {
+        if node == 0 || self.cluster.is_running(0) || self.cluster.hosts[node].is_outbound_only {
+            return self.cluster.start(node, Release::Current);
+        }
+        let mut seeds = self.cluster.running();
+        seeds.retain(|seed| !self.cluster.hosts[*seed].is_outbound_only);
+        seeds.push(0);
+        self.cluster.start_with_seeds(node, &seeds, Release::Current);
+    }
+
     fn act_after_restore(&mut self, node: usize, rebuilt: &mut Rebuilt) {
         if !self.cluster.is_running(node) {
-            return self.cluster.start(node, Release::Current);
+            return self.start_after_restore(node);
         }
         let is_writable = self.cluster.accepts_requests(node);
         match self.picker.between(0, 99) {
