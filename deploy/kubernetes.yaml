@@ -83,10 +83,8 @@ spec:
             - name: RUMORMILL_JOIN
               value: http://rumormill:7700
             # A new pod stays unready while it cannot reach the pods that have the data, which stops a rolling update.
-            # Remove both variables if you run a single replica.
+            # Remove this variable if you run a single replica.
             - name: RUMORMILL_REQUIRE_SEED
-              value: "true"
-            - name: RUMORMILL_REQUIRE_ALL_SEEDS
               value: "true"
             - name: RUMORMILL_TLS_CERT
               value: /etc/rumormill-tls/tls.crt

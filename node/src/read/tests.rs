@@ -76,7 +76,7 @@ async fn scan_fails_on_a_leaf_that_does_not_mirror_its_keys() {
 
     let mut scan = KeyScan::new(&reader, reader.select("a/"));
     assert_eq!(scan.next_page::<Entry>().await.err(), Some(ReadInterrupted::Withdrawn));
-    let listing = tokio::time::timeout(std::time::Duration::from_millis(200), leaf.keys("a/")).await;
+    let listing = tokio::time::timeout(Duration::from_millis(200), leaf.keys("a/")).await;
     assert!(listing.is_err(), "the listing waits for the first copy: {listing:?}");
 }
 

@@ -12,7 +12,7 @@ The node's port also serves [`/healthz` and `/readyz`](../operate/cluster.md#rea
 [WebSocket endpoints](../internals/protocol.md#endpoints).
 
 The main routes, such as [setting a key](#put-apiv1keyskey), have an example with the response of a real node named `a`. Your times and
-version IDs will differ. If the node has a cluster key, add `-H \"Authorization: Bearer $TOKEN\"` to each command.
+version IDs will differ. Add `-H \"Authorization: Bearer $TOKEN\"` to each command.
 ";
 
 const RESPONSE_COLUMNS: [&str; 3] = ["Status", "Body", "Meaning"];

@@ -95,7 +95,7 @@ fn configured_node(version: &str, test: &str) -> Process {
 #[tokio::test]
 async fn node_opens_released_data_directories() {
     for (version, ..) in RELEASES {
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
+        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").insecure().advertise(PEER);
         let node = builder.data_dir(data_directory(version, "data")).start().await.expect("the node starts");
         let mut read = Vec::new();
         for line in backup(version) {
@@ -118,7 +118,7 @@ async fn released_history_keeps_every_version() {
         let data = data_directory(version, "history");
         // The second start reads the file as the current version has left it.
         for _ in 0..2 {
-            let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
+            let builder = Node::builder().name("keeper").listen("127.0.0.1:0").insecure().advertise(PEER);
             let node =
                 builder.history_retention(century).data_dir(&data).start().await.expect("the node starts");
             let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;

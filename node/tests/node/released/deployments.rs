@@ -104,7 +104,8 @@ async fn rollback_gives_the_first_bundle() {
         let (data, _target) = data_with_own_target(version, "rollback");
         // Unlike the binary, the library accepts a retention period that the fixture never outlives.
         let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").history_retention(century);
+        let builder =
+            Node::builder().name("keeper").listen("127.0.0.1:0").insecure().history_retention(century);
         let node = builder.data_dir(&data).start().await.expect("the node starts");
         let read =
             async || request(&node, "GET", "/api/v1/keys/shop/conf", &[], "").await.json()["value"].take();

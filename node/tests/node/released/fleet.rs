@@ -150,7 +150,8 @@ async fn rollback_finds_the_chunks_of_the_first_revision() {
         let fleet = Fleet::unpack(version, "rollback");
         // Unlike the binary, the library accepts a retention period that the fixture never outlives.
         let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").history_retention(century);
+        let builder =
+            Node::builder().name("keeper").listen("127.0.0.1:0").insecure().history_retention(century);
         let node = builder.data_dir(fleet.data("hub")).start().await.expect("the node starts");
         fleet.run(&format!("rumormill deploy rollback shop/large --yes --insecure --url {}", node.url()));
         fleet.run(&format!("rumormill sync shop/large first --once --insecure --url {}", node.url()));

@@ -29,7 +29,7 @@ pub(crate) struct Disk {
     /// The time up to which the history file is certain to describe the node's clock.
     pub(super) history_saved_until: Instant,
     pub(crate) fault: Option<DiskFault>,
-    /// Whether each process with this disk has had another seed, and none has met a peer.
+    /// Whether each process with this disk has had another seed, and none has met a peer or accepted a loss.
     pub(super) has_only_waited: bool,
 }
 

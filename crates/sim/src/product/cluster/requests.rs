@@ -2,7 +2,7 @@
 
 use super::session::SimSession;
 use super::state::{Cluster, Completion, PendingRequest, TICK};
-use rumormill_agent::request::Request;
+use rumormill_agent::request::{AcceptDataLoss, Request};
 use rumormill_api::history::VersionView;
 use rumormill_core::Duration;
 use rumormill_core::store::Key;
@@ -12,6 +12,12 @@ use std::task::{Context, Poll, Waker};
 
 /// The time within which every request must end.
 const REQUEST_DURATION_MAX: Duration = Duration::from_secs(15);
+
+/// The time after which an operator gives up on the seeds of a new node.
+const OPERATOR_DELAY: Duration = Duration::from_secs(7);
+
+/// This exceeds the timeout of a first sync.
+const FIRST_START_MAX: Duration = Duration::from_secs(150);
 
 type Response<R> = Result<<R as Request>::Response, <R as Request>::Error>;
 
@@ -65,6 +71,20 @@ impl Cluster {
         let Some(process) = &self.hosts[node].process else { return false };
         let engine = process.agent.engine();
         process.agent.has_data() && !engine.is_stopped() && engine.members().is_active(engine.id())
+    }
+
+    /// Runs until a node of a new cluster accepts requests. If one of its seeds is missing, the operator ends its wait.
+    pub(crate) fn await_first_start(&mut self, node: usize) {
+        let started_at = self.now;
+        while !self.accepts_requests(node) {
+            let waited = self.now.since(started_at);
+            assert!(waited < FIRST_START_MAX, "n{node} does not become ready");
+            if waited > OPERATOR_DELAY && self.agent(node).engine().awaits_seed() {
+                self.hosts[node].disk.has_only_waited = false;
+                assert_eq!(self.request(node, AcceptDataLoss), Some(Ok(true)));
+            }
+            self.run(Duration::from_millis(20));
+        }
     }
 
     pub(crate) fn has_pending_requests(&self) -> bool {

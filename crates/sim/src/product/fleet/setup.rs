@@ -49,9 +49,7 @@ pub(crate) fn start_fleet(layout: &Layout, seed: u64) -> Cluster {
     }
     cluster.start_first(hub_count);
     // The seeds of a hub include the members, which have not started yet.
-    while !cluster.accepts_requests(0) {
-        cluster.run(Duration::from_secs(1));
-    }
+    cluster.await_first_start(0);
     for node in machines {
         if cluster.hosts[node].leaf.is_some() {
             add_leaf(&mut cluster, node, 1);

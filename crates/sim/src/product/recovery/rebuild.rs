@@ -113,8 +113,8 @@ impl Run {
         for node in &rebuilt.founders {
             self.cluster.start(*node, Release::Current);
         }
-        while !rebuilt.founders.iter().all(|node| self.cluster.accepts_requests(*node)) {
-            self.cluster.run(Duration::from_secs(1));
+        for node in &rebuilt.founders {
+            self.cluster.await_first_start(*node);
         }
         for _ in 0..self.picker.pick(&[0, 0, 1, 3]) {
             let node = self.picker.pick(&rebuilt.founders);

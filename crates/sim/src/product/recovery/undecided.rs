@@ -187,11 +187,7 @@ impl Run {
 
     fn start_and_await(&mut self, node: usize) {
         self.cluster.start(node, Release::Current);
-        let deadline = self.cluster.now + Duration::from_secs(150);
-        while !self.cluster.accepts_requests(node) {
-            assert!(self.cluster.now < deadline, "n{node} does not become ready");
-            self.cluster.run(Duration::from_millis(20));
-        }
+        self.cluster.await_first_start(node);
     }
 
     fn await_key(&mut self, nodes: &[usize], name: &str) {
