@@ -45,7 +45,7 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn may_find_cluster_at_seeds(&self) -> bool {
         self.other_seeds().next().is_some()
-            && (self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
+            && (self.awaits_seed() || self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
     }
 
     /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.

@@ -122,6 +122,8 @@ pub(crate) struct SyncConditions {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
     pub(crate) seeds: SeedResponses,
+    /// Whether the synced peer that the node knows of may be a member or a seed that does not respond.
+    pub(crate) may_miss_synced_peer: bool,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
     pub(crate) awaits_service_instances: bool,
@@ -161,6 +163,8 @@ pub(crate) struct FirstSync {
     best_compared_peer: ComparedPeerKind,
     /// Set if a synced peer is known to exist, directly or through a peer that is waiting for one.
     knows_synced_peer: bool,
+    /// When a synced peer last responded, or may have been out of reach.
+    synced_peer_possible_at: Instant,
     has_synced_source: bool,
     /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
     had_data_after_comparison: bool,
@@ -190,6 +194,7 @@ impl FirstSync {
             own_write_count: 0,
             best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
+            synced_peer_possible_at: now,
             has_synced_source: false,
             had_data_after_comparison: false,
             source_peers: Vec::new(),
@@ -233,7 +238,7 @@ impl FirstSync {
         }
     }
 
-    fn awaits_synced_peer(&self) -> bool {
+    pub(crate) fn awaits_synced_peer(&self) -> bool {
         self.knows_synced_peer && !self.has_synced_source
     }
 
@@ -271,7 +276,10 @@ impl FirstSync {
     /// Records a handshake or an anti-entropy message.
     pub(crate) fn on_contact(&mut self, peer: SyncPeer<'_>, now: Instant) {
         self.status.progressed_at.get_or_insert(now);
-        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::SYNCED && !peer.is_leaving;
+        if peer.first_sync_flag == SyncFlag::SYNCED && !peer.is_leaving {
+            self.knows_synced_peer = true;
+            self.synced_peer_possible_at = now;
+        }
     }
 
     /// Records that a frame, which may be the next batch, is arriving slowly.
@@ -353,6 +361,12 @@ impl FirstSync {
 
     /// Updates the state, and returns it if it has changed.
     pub(crate) fn update(&mut self, facts: SyncConditions, now: Instant) -> Option<SyncState> {
+        if facts.may_miss_synced_peer {
+            self.synced_peer_possible_at = now;
+        } else if now >= self.synced_peer_possible_at + self.timeout {
+            // The synced peer has restarted. All nodes would otherwise wait for it forever, because each reports its wait to the others.
+            self.knows_synced_peer = false;
+        }
         if self.awaits_seed(facts.seeds) {
             // A comparison with another empty node must not end the sync when the seed responds.
             self.status.progressed_at = None;
@@ -427,6 +441,7 @@ mod tests {
         is_joining: false,
         is_alone: false,
         seeds: SeedResponses::NoSeeds,
+        may_miss_synced_peer: true,
         has_deficit: false,
         awaits_service_instances: false,
         seen_write_count: 5,
@@ -535,6 +550,16 @@ mod tests {
         sync.on_contact(peer(&id, SyncFlag::SYNCED), Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
         assert_eq!(sync.flag_to_send(false, false), SyncFlag::WAITING);
+    }
+
+    #[test]
+    fn wait_for_a_synced_peer_ends_once_all_members_respond_and_none_is_synced() {
+        let id = id();
+        let mut sync = matched(peer(&id, SyncFlag::WAITING), 5);
+        assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Incomplete);
+        let all_present = SyncConditions { may_miss_synced_peer: false, ..JOINED };
+        assert_eq!(state(&mut sync, all_present, STALL_TIMEOUT + ALONE_MIN), SyncState::Incomplete);
+        assert_eq!(state(&mut sync, all_present, STALL_TIMEOUT * 2), SyncState::Synced);
     }
 
     #[test]

@@ -228,6 +228,10 @@ impl InstanceLists {
             } else {
                 0
             };
+            // After its clock was set back, a member supersedes a higher generation with its incarnation.
+            if member.generation < *generation && member.incarnation > generation.first_incarnation() {
+                return false;
+            }
             member.status.is_active() && (member.generation, reached) < (*generation, *version)
         };
         // 0.1 nodes send no targets, but they relay the records that reveal a list.

@@ -129,11 +129,22 @@ impl<S: State> Engine<S> {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
             seeds: self.seed_responses(),
+            may_miss_synced_peer: self.may_miss_synced_peer(),
             has_deficit: self.state.has_deficit(),
             awaits_service_instances: !self.is_light_client()
                 && self.instance_lists.blocks_first_sync(self.members()),
             seen_write_count: self.state.version().writes,
         }
+    }
+
+    fn may_miss_synced_peer(&self) -> bool {
+        // Without a seed policy, nothing shows that the node has found its whole cluster.
+        if self.first_sync.seed_policy == SeedPolicy::Optional || !self.first_sync.awaits_synced_peer() {
+            return true;
+        }
+        let lacks_seed = !self.first_sync.has_synchronised && self.unresponsive_seeds().next().is_some();
+        lacks_seed
+            || self.members().iter().any(|member| matches!(member.status, Status::Suspect | Status::Down))
     }
 
     fn seed_responses(&self) -> SeedResponses {

@@ -8,8 +8,9 @@ use rumormill_agent::reserved::is_listed;
 use rumormill_agent::tokens::REVOKED_PREFIX;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;
+use rumormill_core::engine::SyncState;
 use rumormill_core::rollout::RolloutId;
-use rumormill_core::{Duration, Health, NodeId, Status};
+use rumormill_core::{Duration, Health, NodeId, State, Status};
 use std::collections::BTreeSet;
 
 /// The time within which a condition must hold. It allows for the longest redial backoff and rollout.
@@ -30,10 +31,17 @@ impl Cluster {
         let mut deadline = self.now + SETTLING_TIME_MAX;
         let ready_by = self.now + FIRST_SYNC_TIMEOUT * self.hosts.len() as u64;
         while let Err(problem) = self.running().into_iter().try_for_each(|node| check(self, node)) {
-            if self.now < ready_by
-                && self.running().into_iter().any(|node| !self.agent(node).engine().sync_status().is_ready)
-            {
-                deadline = self.now + SETTLING_TIME_MAX;
+            for node in self.running() {
+                let engine = self.agent(node).engine();
+                let is_incomplete = engine.sync_status().state == SyncState::Incomplete;
+                if self.now < ready_by && !self.process(node).is_synced() {
+                    deadline = self.now + SETTLING_TIME_MAX;
+                }
+                // Only lost writes, and a synced peer that is held back, need an operator.
+                let lacks_member = engine.members().iter().any(|member| member.status == Status::Down);
+                if is_incomplete && (engine.state().has_deficit() || lacks_member) {
+                    self.request(node, AcceptDataLoss);
+                }
             }
             assert!(self.now < deadline, "after healing, {problem}");
             self.run(Duration::from_secs(1));
@@ -70,11 +78,20 @@ impl Cluster {
         self.check_incidents(node)
     }
 
+    /// Explains why a node accepts no requests.
+    pub(crate) fn describe_refusal(&self, node: usize) -> String {
+        let sync = self.hosts[node]
+            .process
+            .as_ref()
+            .map(|process| process.agent.sync_view(process.engine_time(self.now)));
+        format!("n{node} accepts no requests: {sync:?}")
+    }
+
     pub(crate) fn check_members(&self, node: usize) -> Result<(), String> {
         let engine = self.agent(node).engine();
         for other in 0..self.hosts.len() {
             if !self.accepts_requests(other) {
-                return Err(format!("n{other} accepts no requests"));
+                return Err(self.describe_refusal(other));
             }
             let id = node_id(other);
             let owner = self.agent(other).engine();

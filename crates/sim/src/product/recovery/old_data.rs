@@ -46,6 +46,7 @@ impl Run {
         let Some(&first_held) = held.first() else { return };
         self.count("hold");
 
+        self.cluster.await_first_start(first_held);
         let refusal = self.cluster.request(first_held, DecideHeld { decision: Decision::Merge });
         let is_refused = matches!(refusal, Some(Err(DecideError::Held(_) | DecideError::NotRestored)));
         assert!(is_refused, "n{first_held} has decided about its own data: {refusal:?}");
@@ -138,8 +139,10 @@ impl Run {
 
 /// Fails unless a node with old data is held back and reported on both sides, and any other node agrees with the first.
 fn check_hold(cluster: &mut Cluster, node: usize, rebuilt: &Rebuilt) -> Result<(), String> {
-    if !cluster.accepts_requests(node) {
-        return Err(format!("n{node} accepts no requests"));
+    // A held node that has never synchronised waits until the decision.
+    let awaits_decision = has_old_data(cluster, node, rebuilt) && cluster.agent(node).engine().awaits_seed();
+    if !cluster.accepts_requests(node) && !awaits_decision {
+        return Err(cluster.describe_refusal(node));
     }
     if !has_old_data(cluster, node, rebuilt) {
         return cluster.check_keys(node);
