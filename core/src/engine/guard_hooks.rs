@@ -44,8 +44,11 @@ impl<S: State> Engine<S> {
     /// Returns `true` if a seed may still lead to a cluster whose data this node has not received.
     #[doc(hidden)]
     pub fn may_find_cluster_at_seeds(&self) -> bool {
+        if self.awaits_seed() {
+            return true;
+        }
         self.other_seeds().next().is_some()
-            && (self.awaits_seed() || self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
+            && (self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
     }
 
     /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.

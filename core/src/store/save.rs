@@ -32,8 +32,8 @@ pub struct Saved {
 /// Whether a node has ever synchronised with its cluster. Without this record, it has if its store has data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SyncRecord {
-    /// The node has seeds, and its data may consist only of the writes that were made while it waited for them.
-    Waiting,
+    /// The data consists of writes that were made while the node ran alone, or waited for its seeds.
+    NeverSynchronised,
     Synchronised,
 }
 

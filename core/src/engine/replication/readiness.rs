@@ -250,10 +250,18 @@ impl Engine<Store> {
         let record = if self.first_sync.has_synchronised {
             Some(SyncRecord::Synchronised)
         } else {
-            // The writes of a node without seeds are its cluster's data.
-            self.awaits_cluster().then_some(SyncRecord::Waiting)
+            // An empty store needs no record.
+            (self.state.version().writes > 0).then_some(SyncRecord::NeverSynchronised)
         };
         self.state.set_sync_record(record);
+    }
+
+    /// Declares that the store is its cluster's data, so that the node never waits for a seed.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn declare_synchronised(&mut self) {
+        self.first_sync.has_synchronised = true;
     }
 
     /// Continues from the record that an earlier generation has saved. Call this before the first input.

@@ -106,7 +106,7 @@ impl fmt::Display for Refusal {
         write!(
             f,
             "{} ({address}) belongs to another cluster, and both clusters have data; correct the join address, or restart the \
-             misplaced node with an empty data directory, or merge the clusters with `rumormill join URL --merge`",
+             misplaced node with an empty data directory (its log names the path), or merge the clusters with `rumormill join URL --merge`",
             self.peer
         )
     }

@@ -29,6 +29,8 @@ impl Request for BeginRestore {
             }
             // This node is not part of a rolling update.
             agent.advance_startup(now);
+            // Its later seeds may be old nodes, which it holds back.
+            agent.engine.declare_synchronised();
             Ok::<_, ChangeError>(agent.guard.begin_restore(&mut agent.engine, now))
         });
         let has_begun_epoch = begun.await??;

@@ -51,6 +51,17 @@ fn node_whose_seed_is_down_reports_nothing_as_absent() {
     fixture.holds("users", "0");
 }
 
+#[test]
+fn data_of_a_lone_experiment_does_not_end_the_wait_for_a_seed() {
+    let settings = format!("data_dir: {}", data_directory("lone-experiment").display());
+    let mut fixture = Fixture::new("lone-experiment", &settings);
+    wait_until_ready(&fixture);
+    fixture.run("rumormill set color blue");
+    fixture.write("node.yaml", &format!("{settings}\njoin: {}", free_ports(1)));
+    fixture.restart_node();
+    assert_eq!(fixture.node.request(&["status"])["sync"]["awaits_seed"], true);
+}
+
 /// `localhost` usually has an IPv6 address too, at which the node does not listen.
 #[test]
 fn node_that_is_its_own_only_seed_does_not_wait() {

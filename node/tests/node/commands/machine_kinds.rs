@@ -34,9 +34,8 @@ scenarios! {
     // Gossip keeps the connections of members busy.
     #[ignore = "second tier"]
     connection_survives_an_idle_proxy: idle_proxy => ["same heartbeat", "same heartbeat", "shorter heartbeat"],
-    // Only a member can found a cluster.
     #[ignore = "second tier"]
-    first_boot_finishes_without_a_network: empty_offline_boot => ["ready", "not ready", "not ready"],
+    first_boot_finishes_without_a_network: empty_offline_boot => ["not ready"; 3],
     #[ignore = "second tier"]
     later_boot_serves_its_data_without_a_network: offline_boot => ["ready"; 3],
     #[ignore = "second tier"]

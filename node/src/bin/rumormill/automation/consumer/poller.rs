@@ -81,7 +81,10 @@ impl Poller {
         let body = consumer.request_body();
         let time_limit = Duration::from_micros(RESPONSE_TIMEOUT.as_micros());
         let Ok(view) = timeout(time_limit, client.poll_consumer(&self.consumer_id, &body)).await else {
-            let why = format!("no response within {} s", time_limit.as_secs());
+            let why = format!(
+                "no response within {} s; if the node runs, `rumormill status` shows what it lacks",
+                time_limit.as_secs()
+            );
             return Err(ClientError::Unreachable { url: client.url().to_owned(), why });
         };
         consumer.handle_view(view?, client).await
