@@ -417,7 +417,13 @@ impl FirstSync {
                     || self.awaits_synced_peer()
                     || self.best_compared_peer < needed =>
             {
-                (Syncing, at + self.timeout, Incomplete)
+                // A node that could have started alone is no worse off for a peer that it has lost again.
+                let may_run_alone = self.has_synchronised && self.seed_policy != SeedPolicy::Optional;
+                (
+                    Syncing,
+                    at + self.timeout,
+                    if may_run_alone && !facts.has_deficit { Synced } else { Incomplete },
+                )
             }
             Some(_)
                 if self.has_synced_source
@@ -560,6 +566,16 @@ mod tests {
         let all_present = SyncConditions { may_miss_synced_peer: false, ..JOINED };
         assert_eq!(state(&mut sync, all_present, STALL_TIMEOUT + ALONE_MIN), SyncState::Incomplete);
         assert_eq!(state(&mut sync, all_present, STALL_TIMEOUT * 2), SyncState::Synced);
+    }
+
+    #[test]
+    fn node_that_has_synchronised_before_is_incomplete_only_if_it_lacks_writes() {
+        for (facts, expected) in [(JOINED, SyncState::Synced), (PARTIAL, SyncState::Incomplete)] {
+            let mut sync = FirstSync::new(true, Instant::ZERO);
+            sync.seed_policy = SeedPolicy::OtherSeeds;
+            sync.on_contact(peer(&id(), SyncFlag::SYNCED), Instant::ZERO);
+            assert_eq!(state(&mut sync, facts, STALL_TIMEOUT), expected);
+        }
     }
 
     #[test]

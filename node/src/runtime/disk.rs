@@ -36,8 +36,12 @@ impl CommitHandle {
     /// Reports the number of pending changes, and triggers a commit if there are enough.
     pub(crate) fn report_pending_changes(&self, changes: usize) {
         if changes >= self.pending_changes_max {
-            self.commit_requested.notify_one();
+            self.request_commit();
         }
+    }
+
+    pub(crate) fn request_commit(&self) {
+        self.commit_requested.notify_one();
     }
 
     /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing or stalled, and otherwise after [`DISK_WAIT_MAX`].

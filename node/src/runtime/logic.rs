@@ -15,7 +15,7 @@ use rumormill_agent::rollouts::MarkUpdate;
 use rumormill_agent::services::CheckJob;
 use rumormill_agent::{Agent, Output, Stopped};
 use rumormill_api::Protection;
-use rumormill_core::engine::Notice;
+use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::{Engine, Event, Input, Instant, LinkId, Store};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -86,6 +86,12 @@ impl Logic for NodeLogic {
                 Output::Notice(Notice::Ack(event)) => self.acks.deliver(event),
                 Output::Notice(notice) => {
                     log::engine_notice(self.engine().id(), &notice);
+                    // A crash before the next commit would make the node wait for its seeds again.
+                    if let (Notice::Sync(SyncState::Synced), Some(disk)) = (&notice, &self.disk)
+                        && self.engine().has_other_seed()
+                    {
+                        disk.request_commit();
+                    }
                     self.events.on_notice(&notice);
                 }
                 Output::Trace(event) => {
