@@ -341,6 +341,7 @@ async fn print_cluster_diagnostics(target: &TargetNode) -> anyhow::Result<()> {
 
 async fn fetch_diagnostics(node: &Client) -> Result<Value, ClientError> {
     let mut response = serde_json::Map::new();
+    let node = node.clone().accepting_partial_data(true);
     for part in ["status", "members", "services", "config", "minutes", "trace"] {
         response.insert(part.to_owned(), node.get(part).await?);
     }

@@ -47,7 +47,13 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
         }
         ServiceCommand::Remove { name: id, target } => {
             let client = client(&target)?;
-            let before = client.instances().await.map_err(explain_client_error)?;
+            // A node always knows its own instances.
+            let before = client
+                .clone()
+                .accepting_partial_data(true)
+                .instances()
+                .await
+                .map_err(explain_client_error)?;
             let response = client.deregister(&id).await;
             // Other nodes may use the same ID for another service.
             let remains = |old: &InstanceView| {

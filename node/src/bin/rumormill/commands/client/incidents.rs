@@ -5,8 +5,9 @@ use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, abbreviate};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
-use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
+use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView, SyncView};
 use rumormill_core::Status;
+use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
 use std::collections::BTreeMap;
@@ -22,8 +23,14 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
 /// on a node that is not ready.
-pub(super) async fn incident_lines(client: &Client, status: &StatusView, is_held: bool) -> Vec<String> {
-    let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status)).await {
+pub(super) async fn incident_lines(
+    client: &Client,
+    status: &StatusView,
+    sync: Option<&SyncView>,
+) -> Vec<String> {
+    let is_held = sync.is_some_and(|sync| sync.held_by.is_some());
+    let lacks_data = sync.is_some_and(|sync| sync.state != SyncState::Synced);
+    let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status, lacks_data)).await {
         Ok(Ok(lines)) => lines,
         Ok(Err(error)) => vec![format!("unknown: {error}")],
         Err(_) => vec!["unknown: the node did not list its instances in time".to_owned()],
@@ -45,7 +52,11 @@ pub(super) async fn incident_lines(client: &Client, status: &StatusView, is_held
     lines.iter().map(|line| line.replace(char::is_control, " ")).collect()
 }
 
-async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
+async fn describe_open_incidents(
+    client: &Client,
+    status: &StatusView,
+    lacks_data: bool,
+) -> Result<Vec<String>, ClientError> {
     let instances = client.instances().await?;
     // Version 0.1.0 records no incidents, so its failures have no start time.
     let mut list = if status.version == "0.1.0" {
@@ -61,7 +72,7 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
         .collect();
     lines.extend(instances.iter().filter_map(describe_ignored_check));
     // A node that is not ready would delay the request for its rollouts.
-    if client.readiness().await?.is_err() {
+    if lacks_data || client.readiness().await?.is_err() {
         lines.push("unknown: a node that is not ready does not list its rollouts".to_owned());
         return Ok(lines);
     }

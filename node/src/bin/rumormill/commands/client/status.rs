@@ -69,8 +69,8 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
-    let is_held = extension.sync.as_ref().is_some_and(|sync| sync.held_by.is_some());
-    let incidents = incidents::incident_lines(&client, &status, is_held).await;
+    let client = client.accepting_partial_data(true);
+    let incidents = incidents::incident_lines(&client, &status, extension.sync.as_ref()).await;
     let rows = incidents
         .into_iter()
         .map(|line| ("incident", line))
