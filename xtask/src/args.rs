@@ -1,6 +1,5 @@
 //! Defines the command line.
 
-use crate::released::Part;
 use clap::{Parser, ValueEnum};
 use std::path::PathBuf;
 
@@ -133,6 +132,21 @@ impl Group {
     /// The groups that run by default.
     pub(crate) const USUAL: [Self; 7] =
         [Self::Native, Self::Heavy, Self::Optimized, Self::System, Self::Clients, Self::Wasm, Self::Browser];
+}
+
+/// A group of checks of `released` that can run on its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Part {
+    /// The interface lists, and the stored files of every release
+    Files,
+    /// Mixed clusters and upgrades with the latest release's binary
+    Binary,
+    /// The latest release's Rust API and examples
+    Api,
+}
+
+impl Part {
+    pub(crate) const ALL: [Self; 3] = [Self::Files, Self::Binary, Self::Api];
 }
 
 #[cfg(test)]

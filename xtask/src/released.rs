@@ -10,9 +10,10 @@
 mod breaks;
 mod inline;
 
-use crate::{checks::Checks, finish, groups, process, programs, project::Project, testkit, tools};
+use crate::{
+    args::Part, checks::Checks, finish, groups, process, programs, project::Project, testkit, tools,
+};
 use anyhow::{Context, Result, ensure};
-use clap::ValueEnum;
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     env::consts::EXE_SUFFIX,
@@ -47,21 +48,6 @@ const STORED_FILE_THREADS: usize = 4;
 
 /// The exit status with which cargo-semver-checks reports breaking changes.
 const BREAKS_FOUND: i32 = 100;
-
-/// A group of checks that can run on its own.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Part {
-    /// The interface lists, and the stored files of every release
-    Files,
-    /// Mixed clusters and upgrades with the latest release's binary
-    Binary,
-    /// The latest release's Rust API and examples
-    Api,
-}
-
-impl Part {
-    pub(crate) const ALL: [Self; 3] = [Self::Files, Self::Binary, Self::Api];
-}
 
 /// Runs the checks. A failed check does not prevent the others from running.
 pub(crate) fn run(project: &Project, parts: &[Part]) -> Result<()> {

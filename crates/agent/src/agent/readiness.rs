@@ -8,9 +8,6 @@ use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::{Duration, Instant, NodeId};
 use tracing::warn;
 
-/// How long after its start a node first logs that it waits for a seed.
-pub(super) const WAIT_LOG_DELAY: Duration = Duration::from_secs(5);
-
 const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(300);
 
 /// How long after its start a node waits for the first results of its checks. It is three times a check's default timeout.

@@ -1,7 +1,6 @@
 //! The state of an agent, and its start.
 
 use super::output::Output;
-use super::readiness::WAIT_LOG_DELAY;
 use crate::capacity::StoreCapacity;
 use crate::chunks::ChunkKeeper;
 use crate::deploy::admission::Admissions;
@@ -22,9 +21,12 @@ use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
 use crate::tokens::{TokenId, protect_revocations, stored_revocations};
 use rumormill_core::config::BatchSize;
-use rumormill_core::{Engine, Instant, Store};
+use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+/// How long after its start a node first logs that it waits for a seed.
+const WAIT_LOG_DELAY: Duration = Duration::from_secs(5);
 
 /// The settings of an agent, apart from those of its engine and its history.
 #[derive(Debug, Clone, Copy)]

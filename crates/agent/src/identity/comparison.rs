@@ -3,7 +3,7 @@
 //! Only one of the two nodes may have evidence that they belong together, so a refusal needs the verdicts of both.
 
 use super::founders::Identity;
-use rumormill_core::{Address, NodeId};
+use rumormill_core::{Address, Instant, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -98,6 +98,14 @@ pub struct Refusal {
     pub peer: NodeId,
     /// `None` for an outbound-only node.
     pub address: Option<Address>,
+}
+
+#[derive(Debug)]
+pub(crate) struct LatestRefusal {
+    pub(crate) refusal: Refusal,
+    /// The identity of the refused peer.
+    pub(crate) identity: Identity,
+    pub(crate) at: Instant,
 }
 
 impl fmt::Display for Refusal {

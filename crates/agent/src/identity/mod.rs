@@ -13,7 +13,7 @@ mod founders;
 mod own;
 mod comparison;
 
-pub(crate) use comparison::{Comparison, Introduction, Relation};
+pub(crate) use comparison::{Comparison, Introduction, LatestRefusal, Relation};
 pub use comparison::{REFUSAL_REASON, Refusal};
 pub(crate) use founders::Identity;
 pub(crate) use own::{OwnIdentity, check_stored_identity};

@@ -8,7 +8,6 @@
 use super::admission::{Admission, admit, sample_keys};
 use super::epoch::Epoch;
 use super::hold::{Hold, NewerHub};
-use super::identities::LatestRefusal;
 use super::join::DeliberateJoin;
 use super::link::{GuardedLink, GuardedLinks, Stage, held_refusal};
 use super::message::{GuardFrame, HeldRecord, Offer, TransferMessage};
@@ -16,7 +15,7 @@ use super::registers;
 use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::deploy::dial_back;
-use crate::identity::{Comparison, OwnIdentity};
+use crate::identity::{Comparison, LatestRefusal, OwnIdentity};
 use crate::leaf_hub::registers::known_hubs;
 use crate::tokens::protect_revocations;
 use crate::write::is_active_member;

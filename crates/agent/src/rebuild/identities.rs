@@ -2,7 +2,7 @@
 
 use super::guard::EpochGuard;
 use super::message::Offer;
-use crate::identity::{Identity, REFUSAL_REASON, Refusal, Relation};
+use crate::identity::{LatestRefusal, REFUSAL_REASON, Refusal, Relation};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Duration, Engine, Instant, LinkId, Store};
 use tracing::warn;
@@ -11,13 +11,6 @@ const LOG_TARGET: &str = "rumormill_node::identity";
 
 /// Time without a further attempt after which a refusal is no longer reported. A seed is redialled at least every 30 s.
 const REFUSAL_TTL: Duration = Duration::from_secs(120);
-
-#[derive(Debug)]
-pub(super) struct LatestRefusal {
-    refusal: Refusal,
-    identity: Identity,
-    at: Instant,
-}
 
 impl EpochGuard {
     /// Returns the latest refusal, unless its cause has ended.
