@@ -5,7 +5,7 @@
 //!
 //! An identity is *established* once its cluster has data of its own. A node without an established identity accepts every peer,
 //! and adopts that peer's identity. Two established identities without a common founder are united if either node
-//! [recognises](OwnIdentity::recognises) the other. Otherwise the nodes refuse each other.
+//! recognises the other. Otherwise the nodes refuse each other.
 //!
 //! A false refusal splits a cluster, so every doubt is resolved in favour of the peer.
 
