@@ -6,7 +6,7 @@
 //! host names and origins.
 //!
 //! ```
-//! use rumormill_api::Role;
+//! use rumormill_node::Role;
 //! use rumormill_node::Node;
 //! use rumormill_node::consul::ConsulServer;
 //! use rumormill_node::trust::{Key, Keys};
