@@ -1,6 +1,6 @@
 //! The task that writes the store's changes to the data directory.
 //!
-//! It commits ten times per second, and immediately when a durable write or 1,000 changes are waiting.
+//! It commits a tenth of a second after a change, and immediately when a durable write or 1,000 changes are waiting.
 //! Commits run on blocking threads, so they never delay gossip. Changes made in the meantime are tracked by
 //! the store, once per key. The `rumormill-disk` crate implements the commits and the file format.
 //!
@@ -71,6 +71,7 @@ pub(crate) struct CommitTask {
     /// Set once a shutdown has begun.
     final_batch: Arc<OnceLock<u64>>,
     commit_requested: Arc<Notify>,
+    store_changed: Arc<Notify>,
     progress: watch::Sender<CommitProgress>,
     history_rewrites: watch::Sender<RewriteResult>,
 }
@@ -90,6 +91,7 @@ impl CommitTask {
             batches_taken: batches_taken.clone(),
             final_batch: Arc::default(),
             commit_requested: commit_requested.clone(),
+            store_changed: Arc::default(),
             pending_changes_max,
             runtime: Handle::current(),
             progress: watched,
@@ -105,6 +107,7 @@ impl CommitTask {
                 batches_taken,
                 final_batch: watch.final_batch.clone(),
                 commit_requested,
+                store_changed: watch.store_changed.clone(),
                 progress,
             },
             watch,
@@ -122,6 +125,7 @@ impl CommitTask {
             batches_taken,
             final_batch,
             commit_requested,
+            store_changed,
             progress,
         } = self;
         let mut rewriting = None;
@@ -134,9 +138,15 @@ impl CommitTask {
             if is_refused {
                 sleep(RETRY_INTERVAL).await;
             } else {
-                // Wait for the interval, a durable write or a burst of changes.
+                let interval = async {
+                    // The first change restarts the interval, so that no commit competes with the broadcast of that change.
+                    if timeout(commit_interval, store_changed.notified()).await.is_ok() {
+                        sleep(commit_interval).await;
+                    }
+                };
                 select_by!(scheduling, {
-                    _ = timeout(commit_interval, commit_requested.notified()) => {}
+                    () = commit_requested.notified() => {}
+                    () = interval => {}
                     () = caller.exited() => break,
                 });
             }
@@ -401,6 +411,33 @@ mod tests {
             node.shutdown().await;
             std::fs::remove_dir_all(&directory).expect("remove the data directory");
         });
+    }
+
+    #[tokio::test]
+    async fn change_is_committed_a_whole_interval_later() {
+        let directory = std::env::temp_dir().join(format!("rumormill-interval-{}", std::process::id()));
+        let builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).durable(false);
+        let node = builder.start().await.expect("start");
+        let disk = node.disk().expect("a data directory");
+        // A loaded machine can run a commit that was due before the change, so only one of the attempts must be late enough.
+        let mut longest_delay = Duration::ZERO;
+        for number in 0..20 {
+            node.flush().await.expect("flush");
+            sleep(COMMIT_INTERVAL * 3 / 2).await;
+            let commits = disk.view().commits;
+            let changed_at = std::time::Instant::now();
+            node.set("k", number).await.expect("set");
+            while disk.view().commits == commits {
+                sleep(Duration::from_millis(1)).await;
+            }
+            longest_delay = longest_delay.max(changed_at.elapsed());
+            if longest_delay >= COMMIT_INTERVAL {
+                break;
+            }
+        }
+        assert!(longest_delay >= COMMIT_INTERVAL, "{longest_delay:?}");
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[tokio::test]

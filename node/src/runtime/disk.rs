@@ -25,6 +25,7 @@ pub(crate) struct CommitHandle {
     /// The batch that must be on disk for a shutdown to lose nothing.
     pub(super) final_batch: Arc<OnceLock<u64>>,
     pub(super) commit_requested: Arc<Notify>,
+    pub(super) store_changed: Arc<Notify>,
     pub(super) pending_changes_max: usize,
     /// Provides the timers, because a write can be awaited outside a runtime.
     pub(super) runtime: Handle,
@@ -37,6 +38,8 @@ impl CommitHandle {
     pub(crate) fn report_pending_changes(&self, changes: usize) {
         if changes >= self.pending_changes_max {
             self.request_commit();
+        } else {
+            self.store_changed.notify_one();
         }
     }
 
@@ -57,7 +60,7 @@ impl CommitHandle {
     /// Like [`flush`](Self::flush), but waits only for the batch `batch`, whose commit may have begun.
     pub(crate) async fn flush_batch(&self, batch: u64) -> Result<(), FlushError> {
         if batch >= self.next_batch() {
-            self.commit_requested.notify_one();
+            self.request_commit();
         }
         let mut progress = self.progress.clone();
         let done = progress.wait_for(|progress| progress.flush_result(batch).is_some());
@@ -83,7 +86,7 @@ impl CommitHandle {
     /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
     pub(crate) async fn commit_before_shutdown(&self) {
         let final_batch = *self.final_batch.get_or_init(|| self.next_batch());
-        self.commit_requested.notify_one();
+        self.request_commit();
         let mut progress = self.progress.clone();
         // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
         let failures = progress.borrow().failure_count;
