@@ -82,6 +82,8 @@ pub mod client;
 pub mod trust;
 #[doc(hidden)]
 pub mod leaf_uplink;
+#[doc(hidden)]
+pub mod text;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod suggest;
 mod read;

@@ -317,3 +317,35 @@ fn responses_to_a_leaving_peer_need_no_token() {
     assert_eq!(stop(&mut net, "b"), 0);
     assert_eq!(net.engine("a").state().len(), 4_000);
 }
+
+#[test]
+fn node_that_cannot_hand_off_stays_a_member_and_leaves_later() {
+    let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
+    let leave = |net: &mut Net| {
+        net.command("a", |engine, now| engine.leave_if_replicated(Duration::from_secs(5), now))
+            .expect("it is running");
+    };
+    let status_at = |net: &Net, name: &str| net.engine(name).members().status(net.engine("a").id());
+    net.cut(&["a"], &["b", "c"]);
+    fill(&mut net, "a", 10);
+    leave(&mut net);
+    net.run(Duration::from_secs(10));
+    assert_eq!(status_at(&net, "a"), Some(Status::Alive));
+    assert_eq!(net.engine("a").unreplicated_keys(), 10);
+
+    net.cuts.clear();
+    net.run_until("b has the keys", |net| net.engine("b").state().len() == 10);
+    net.run_until("b lists a", |net| status_at(net, "b") == Some(Status::Alive));
+    leave(&mut net);
+    assert_eq!(stop_after(&mut net, "a"), 0);
+}
+
+#[test]
+fn unconditional_leave_overrides_a_conditional_one() {
+    let mut net = Net::joined(&["a", "b"], Tuning::default());
+    net.cut(&["a"], &["b"]);
+    fill(&mut net, "a", 10);
+    net.command("a", |engine, now| engine.leave_if_replicated(Duration::from_secs(5), now))
+        .expect("it is running");
+    assert_eq!(stop(&mut net, "a"), 10);
+}

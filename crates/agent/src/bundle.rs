@@ -88,7 +88,7 @@ pub struct BundleOptions {
     /// The version that this bundle has replaced, if that was halted or stalled. A rollback must not select it by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_stopped: Option<String>,
-    /// The version that this bundle has replaced, if that had places and had not passed everywhere. A rollback to it warns of that.
+    /// The version that this bundle has replaced, if that had places and had not passed everywhere. The preview of a rollback states that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_unfinished: Option<String>,
     /// Whether a machine with an unhealthy service tries the bundle without waiting for a place.
@@ -179,6 +179,15 @@ impl Bundle {
 
     pub fn warm_up(&self) -> Duration {
         Duration::from_millis(self.fields.warm_up_ms)
+    }
+
+    pub(crate) fn has_default_spread(&self) -> bool {
+        self.fields.spread_ms == self.options.default_spread_ms(self.fields.warm_up_ms, self.fields.soak_ms)
+    }
+
+    /// Returns the spread of the trials of changed data. No failure halts those, so a longer default would only delay them.
+    pub(crate) fn data_spread_ms(&self) -> u64 {
+        if self.has_default_spread() { self.fields.soak_ms } else { self.fields.spread_ms }
     }
 
     /// Returns the time within which all machines start their trials, if those pass. Members need up to four more rounds than

@@ -358,7 +358,7 @@ pub fn to_engine_duration(span: Duration) -> rumormill_core::Duration {
     rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
 }
 
-pub(crate) fn is_active_member(engine: &Engine<Store>) -> bool {
+pub fn is_active_member(engine: &Engine<Store>) -> bool {
     let own = engine.members().status(engine.id());
     !engine.is_stopped() && own.is_none_or(Status::is_active)
 }

@@ -32,9 +32,8 @@ pub struct DeployRequest {
     pub soak_ms: Option<u64>,
     /// How long each machine ignores its health checks before the soak, in milliseconds.
     pub warm_up_ms: Option<u64>,
-    /// The time over which the machines after the canaries spread their trials, in milliseconds. Defaults to the soak time.
-    /// With `max_failures`, the default is three times the sum of the warm-up time, the soak time and 20 seconds, but applies
-    /// only to machines that do not wait for their admission.
+    /// The time over which the machines after the canaries spread their trials, in milliseconds. By default, they only
+    /// wait for the passes of others. With `no_failure_limit`, it defaults to the soak time.
     pub spread_ms: Option<u64>,
     /// Whether a machine whose service has no health check can pass.
     #[serde(default)]
@@ -63,9 +62,12 @@ pub struct DeployRequest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub try_keys: bool,
     /// The number of failures, from 1, after which no further machine starts a trial. That many machines start first, and each
-    /// pass admits four more.
+    /// pass admits four more. Defaults to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
+    /// Whether all machines try the bundle, however many of them fail. It excludes `max_failures`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_failure_limit: bool,
     /// The paths of the files that only their owner may read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub private: Vec<String>,

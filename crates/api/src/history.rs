@@ -21,6 +21,28 @@ pub struct KeyHistory {
     pub purged: bool,
 }
 
+/// The history does not show the state of a key before a version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnknownPredecessor;
+
+impl KeyHistory {
+    /// Returns the version that the version `id` replaced, or `None` if the key had no value.
+    ///
+    /// # Errors
+    /// Fails if the history does not show the earlier state.
+    pub fn predecessor(&self, id: &str) -> Result<Option<&VersionView>, UnknownPredecessor> {
+        let mut older = self.versions.iter().skip_while(|version| version.id != id);
+        let version = older.next().ok_or(UnknownPredecessor)?;
+        if version.gap_before {
+            return Err(UnknownPredecessor);
+        }
+        if version.created {
+            return Ok(None);
+        }
+        older.find(|version| version.state != VersionState::Lost).map(Some).ok_or(UnknownPredecessor)
+    }
+}
+
 /// Response to `GET history/changes`: the recent versions of all registers.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,8 +203,14 @@ pub struct KeyRollback {
     /// ID of the version to restore. Defaults to the latest version that differs from the current one, or for a
     /// bundle to the target of `POST rollback/bundles/{key}`. Without it, the rollback of a key with a running rollout only aborts the rollout.
     pub version: Option<String>,
+    /// Restore the state before `version`, which deletes the key if that version created it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub before: bool,
     /// Only report the change.
     pub dry_run: bool,
+    /// The `plan` of an earlier dry run. The rollback fails if it would now make another change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
 }
 
 /// Request body of `POST rollback`, which restores the registers under a prefix to their state at a time.
@@ -242,6 +270,31 @@ pub struct RollbackChange {
     pub created: bool,
     /// ID of the restored version. Null if the key did not exist yet.
     pub version: Option<String>,
+    /// The value that the rollback replaces. Absent if the key has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<OverwrittenValue>,
+}
+
+/// The value that a key has before a rollback.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct OverwrittenValue {
+    /// ID of its write.
+    pub version: String,
+    /// The value.
+    pub value: Json,
+    /// Whether the value is binary.
+    pub binary: bool,
+    /// Whether the value has a TTL. The history omits such a value, so the rollback cannot be undone.
+    pub has_ttl: bool,
+}
+
+impl OverwrittenValue {
+    /// Describes a value that is not binary and has no TTL.
+    pub fn new(version: String, value: Json) -> Self {
+        Self { version, value, binary: false, has_ttl: false }
+    }
 }
 
 /// A key that a rollback cannot restore.
@@ -253,4 +306,24 @@ pub struct SkippedKey {
     pub key: String,
     /// `counter`, `set`, `multi-value`, `ttl` or `purged`.
     pub reason: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_predecessor_is_not_treated_as_absent() {
+        let versions =
+            ["4", "3", "2", "1"].map(|id| VersionView { id: id.to_owned(), ..VersionView::default() });
+        let mut history = KeyHistory { versions: versions.into(), ..KeyHistory::default() };
+        history.versions[0].gap_before = true;
+        history.versions[2].state = VersionState::Lost;
+        assert_eq!(history.predecessor("3"), Ok(Some(&history.versions[3])));
+        for id in ["4", "1", "evicted"] {
+            assert_eq!(history.predecessor(id), Err(UnknownPredecessor), "{id}");
+        }
+        history.versions[3].created = true;
+        assert_eq!(history.predecessor("1"), Ok(None));
+    }
 }

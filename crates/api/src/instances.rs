@@ -252,9 +252,10 @@ pub struct InstanceBody {
     /// registered again within this time.
     #[serde(default)]
     pub ttl_ms: Option<u64>,
-    /// Whether the instance survives a restart of the node. The node must have a data directory.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub persist: bool,
+    /// Whether the instance survives a restart of the node, which needs a data directory. By default it does if the node has
+    /// one, unless the instance has a TTL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub persist: Option<bool>,
     /// Health checks. The instance has the worst of their results and of `health`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckBody>,
@@ -330,7 +331,7 @@ impl From<InstanceBody> for Instance {
         let mut instance = Self::new(Service { name, health, reason, address, port, tags, ttl_ms });
         instance.id = id.unwrap_or(instance.id);
         instance.labels = labels;
-        instance.persist = persist;
+        instance.persist = persist == Some(true);
         instance
     }
 }

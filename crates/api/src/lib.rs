@@ -41,8 +41,6 @@ pub mod sample;
 #[doc(hidden)]
 pub mod shell;
 mod sync;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub mod text;
 pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
@@ -74,6 +72,4 @@ pub use observe::{
 };
 pub use role::{Role, UnknownRole};
 pub use sync::{PARTIAL_DATA_HEADER, SyncView};
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use text::{NoText, decode_text, read_text};
 pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};

@@ -105,7 +105,7 @@ pub struct BundleRollbackView {
     pub rejected: Vec<MachinePath>,
     /// The rollout that the rollback aborts, if any.
     pub aborted: AbortedRollouts,
-    /// Whether the restored version was replaced before it had reached all machines. The others try it without a limit on failures.
+    /// Whether the restored version was replaced before it had reached all machines. The others try it under its limit on failures.
     /// Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unfinished: bool,

@@ -87,6 +87,9 @@ impl NodeBuilder {
         let now = clock.now();
         let create_engine = |store| self.create_engine(config, store, rejoin_addresses, now);
         let mut agent = Agent::new(recovered, agent_config, create_engine, now)?;
+        if self.founds_cluster {
+            agent.found_cluster();
+        }
         if let Some(leaf) = &self.leaf {
             agent.become_leaf(leaf.hubs.len(), RandomState::new().hash_one(leaf.name()), now);
             agent.set_leaf_heartbeat(to_engine_duration(self.heartbeat));

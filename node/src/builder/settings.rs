@@ -111,6 +111,7 @@ pub struct NodeBuilder {
     pub(super) certificate: Option<CertificateFiles>,
     pub(super) insecure: bool,
     pub(super) demo_controls: Option<DemoControls>,
+    pub(super) founds_cluster: bool,
     pub(super) faults: Option<Faults>,
     pub(super) log: Option<Arc<dyn LogControl>>,
 }
@@ -486,6 +487,15 @@ impl NodeBuilder {
         let kind = controls.kind;
         self.demo_controls = Some(controls);
         self.tag(rumormill_api::demo::TAG, kind.as_str())
+    }
+
+    /// Makes the node refuse other clusters even while it is empty. A demo uses the default port, which the peers of a stopped
+    /// node may still dial. This method is internal, and can change in any version.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn found_cluster(mut self, founds_cluster: bool) -> Self {
+        self.founds_cluster = founds_cluster;
+        self
     }
 
     /// Routes the node's connections through a fault injector, so that tests can partition the network.

@@ -13,7 +13,6 @@ use axum::http::StatusCode;
 use rumormill_agent::checks::CheckRequester;
 use rumormill_agent::request::{DeregisterCheck, Heartbeat, Register, RegisterCheck, SetNodeMaintenance};
 use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition, MAINTENANCE_PREFIX, Registration};
-use rumormill_core::Health;
 
 pub(super) async fn apply_agent_write(
     node: &NodeHandle,
@@ -105,9 +104,7 @@ async fn parse_or_record_check(
     if is_declared || reject_reserved_check_id(&id).is_err() {
         return Err(error);
     }
-    // Without `check_networks`, all network checks are rejected, so an upgrade would take their instances out of service.
-    let health = if registrant.policy.0.is_empty() { Health::Up } else { Health::Down };
-    let mut definition = CheckDefinition::rejected(id, to_single_line(&error.text), health);
+    let mut definition = CheckDefinition::rejected(id, to_single_line(&error.text));
     definition.name = to_single_line(&fields.get::<String>("Name").unwrap_or_default());
     // This fails if the instance does not exist or has no room. The original error is more useful to the client.
     let _ = node.request(RegisterCheck { instance_id: instance_id.map(str::to_owned), definition }).await;

@@ -7,7 +7,7 @@ use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::extended_status;
 use rumormill_agent::Stopped;
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::write::{is_active_member, to_engine_duration};
 use rumormill_api::ExtendedStatus;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
@@ -25,6 +25,13 @@ const INCOMPLETE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct ShutdownGuard {
     _receiver: watch::Receiver<()>,
+}
+
+/// The result of a client's request to leave.
+#[derive(Debug)]
+pub(crate) enum LeaveOutcome {
+    Left(Box<ExtendedStatus>),
+    Stayed { unreplicated_keys: u64 },
 }
 
 impl NodeHandle {
@@ -123,8 +130,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
-        self.0.rate_limits.publish_all(&self.0.caller).await;
-        self.request(Leave { limit: to_engine_duration(limit) }).await?;
+        self.begin_leave(limit, true).await?;
         match self.exited().await {
             ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
             _ => Ok(()),
@@ -187,8 +193,9 @@ impl NodeHandle {
         self.disk()?.flush().await
     }
 
-    /// Leaves, and returns the final status even if the program shuts the node down as soon as it has left.
-    pub(crate) async fn leave_and_report(&self) -> Result<ExtendedStatus, Stopped> {
+    /// Leaves, and returns the final status even if the program shuts the node down as soon as it has left. Unless the leave
+    /// is forced, the node stays if it would lose keys.
+    pub(crate) async fn leave_and_report(&self, is_forced: bool) -> Result<LeaveOutcome, Stopped> {
         let (sender, receiver) = oneshot::channel();
         let report = Box::new(move |driver: &mut StoreDriver| {
             let mut status = extended_status(driver);
@@ -197,8 +204,24 @@ impl NodeHandle {
             let _ = sender.send(status);
         });
         self.call_driver(|driver| driver.calls_after_leave.push(report)).await?;
-        self.leave().await?;
-        receiver.await.map_err(|_| Stopped)
+        self.begin_leave(LEAVE_MAX, is_forced).await?;
+        tokio::select! {
+            status = receiver => Ok(LeaveOutcome::Left(Box::new(status.map_err(|_| Stopped)?))),
+            Ok(unreplicated_keys) = self.wait_until_staying() => Ok(LeaveOutcome::Stayed { unreplicated_keys }),
+        }
+    }
+
+    async fn begin_leave(&self, limit: Duration, is_forced: bool) -> Result<(), Stopped> {
+        self.0.rate_limits.publish_all(&self.0.caller).await;
+        self.request(Leave { limit: to_engine_duration(limit), is_forced }).await
+    }
+
+    /// Waits until a leaving node is an active member again, and returns the number of keys that it could not hand off.
+    async fn wait_until_staying(&self) -> Result<u64, Stopped> {
+        while !self.call_driver(|driver| is_active_member(driver.engine())).await? {
+            sleep(POLL_INTERVAL).await;
+        }
+        self.unreplicated_keys().await
     }
 
     /// Resolves when a shutdown has been requested.

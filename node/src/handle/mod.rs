@@ -26,7 +26,7 @@ pub use rumormill_agent::{ForgetNodeError, Stopped};
 pub use settings::{LogError, TuneError};
 pub use startup::ClusterKeyError;
 
-pub(crate) use lifecycle::ShutdownGuard;
+pub(crate) use lifecycle::{LeaveOutcome, ShutdownGuard};
 pub(crate) use membership::MemberRequestError;
 pub(crate) use node_handle::{DemoKnowledge, NodeShared};
 pub(crate) use rumormill_agent::request::ENTRIES_PER_CALL;

@@ -69,11 +69,12 @@ async fn exit_reason_distinguishes_shutdown_from_failure() {
 #[tokio::test]
 async fn leave_reports_its_status_after_an_immediate_shutdown() {
     let node = Node::builder().listen("127.0.0.1:0").start().await.unwrap();
-    let mut leave = std::pin::pin!(node.leave_and_report());
+    let mut leave = std::pin::pin!(node.leave_and_report(false));
     tokio::select! {
         biased;
         _ = node.exited() => node.shutdown().await,
         _ = &mut leave => panic!("the report preceded the leave"),
     }
-    assert_eq!(leave.await.unwrap().base.status, rumormill_core::Status::Left);
+    let Ok(LeaveOutcome::Left(status)) = leave.await else { panic!("an empty node leaves") };
+    assert_eq!(status.base.status, rumormill_core::Status::Left);
 }

@@ -2,9 +2,9 @@
 
 use crate::net::address::{InvalidAddress, parse_address};
 use crate::os::{files, small_file};
+use crate::text::{Extent, decode_text};
 use crate::trust::leaf::LeafCredential;
 use rumormill_agent::leaf_hub::LeafIdentity;
-use rumormill_api::decode_text;
 use rumormill_api::leaves::NewLeaf;
 use rumormill_core::{Address, NodeId};
 use serde::{Deserialize, Serialize};
@@ -70,7 +70,8 @@ impl LeafFile {
     /// # Errors
     /// Fails if the file is unreadable, invalid, or writable by other users.
     pub fn read(path: &Path) -> Result<Self, LeafFileError> {
-        let text = decode_text(&small_file::read(path)?).map_err(|_| LeafFileError::Damaged)?;
+        let text = decode_text(&small_file::read(path)?, Extent::WholeFile)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         let file = text.parse()?;
         let mode = files::mode(&fs::metadata(path)?).unwrap_or(0);
         if mode & 0o022 != 0 {

@@ -7,6 +7,7 @@
 use super::proof::KeyProofs;
 use super::tls::{Ca, Tls, certified_key, verify_certificate};
 use crate::os::small_file;
+use crate::text::{Extent, decode_text};
 use rumormill_core::NodeId;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -96,9 +97,13 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<PemContents, CertificateError> {
         let read = |path: &PathBuf| {
-            small_file::read(path).map(pem_as_utf8).map_err(|error| {
+            let bytes = small_file::read(path).map_err(|error| {
                 file_error(path, format!("{error}; specify a PEM file that the node can read"))
-            })
+            })?;
+            match decode_text(&bytes, Extent::WholeFile) {
+                Ok(text) => Ok(text.into_bytes()),
+                Err(error) => Err(file_error(path, format!("it is not a PEM file: {error}"))),
+            }
         };
         Ok(PemContents {
             cert: read(&self.cert)?,
@@ -163,11 +168,6 @@ fn describe_error(error: &Error) -> String {
 
 fn file_error(path: &Path, why: String) -> CertificateError {
     CertificateError::File { path: path.to_owned(), why }
-}
-
-/// Converts a PEM file from UTF-16. Undecodable bytes are kept, because PEM allows any bytes between its sections.
-fn pem_as_utf8(bytes: Vec<u8>) -> Vec<u8> {
-    rumormill_api::decode_text(&bytes).map_or(bytes, String::into_bytes)
 }
 
 /// Parses the certificates in a PEM file. Fails if there are none.

@@ -4,7 +4,7 @@
 use super::key::{InvalidKeys, Key, Keys};
 use crate::os::atomic_file::{Draft, PRIVATE};
 use crate::os::files;
-use rumormill_api::decode_text;
+use crate::text::{Extent, decode_text};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -102,8 +102,8 @@ fn read_text(path: &Path) -> Result<(String, OtherUsersAccess), KeyFileError> {
         return Err(KeyFileError::TooLong(path.to_owned()));
     }
     // Windows PowerShell writes redirected output as UTF-16.
-    let text =
-        decode_text(&bytes).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))?;
+    let text = decode_text(&bytes, Extent::WholeFile)
+        .map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     Ok((text, others))
 }
 

@@ -254,7 +254,7 @@ async fn with_gossip_probe<T>(phase: &str, peer: &Process, work: impl Future<Out
 
 fn deploy(fixture: &Fixture, hub: &Process) {
     // In Base64, the compressed archive then has 10 kB.
-    let script = "head -c 7200 /dev/urandom > src/conf; rumormill deploy apply shop/conf src --service shop --create --no-canaries --soak 1s --spread 0s --yes";
+    let script = "head -c 7200 /dev/urandom > src/conf; rumormill deploy apply shop/conf src --service shop --create --no-canaries --max-failures none --soak 1s --spread 0s --yes";
     block_in_place(|| fixture.run(&format!("{script} --url {}", hub.url)));
 }
 

@@ -104,7 +104,7 @@ async fn foreign_origin_cannot_read_or_write() {
     assert_eq!((read.status, &read.json()["value"]), (200, &json!("s3cret")));
     let configured = request(&node, "PATCH", "/api/v1/config", &[], r#"{"fanout": 0}"#).await;
     assert_eq!((configured.status, &configured.json()["fanout"]), (200, &json!(0)));
-    assert_eq!(request(&node, "POST", "/api/v1/leave", &[], "").await.json()["status"], "left");
+    assert_eq!(request(&node, "POST", "/api/v1/leave?force=true", &[], "").await.json()["status"], "left");
 }
 
 #[tokio::test]

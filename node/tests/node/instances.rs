@@ -182,7 +182,7 @@ fn persist_flag_keeps_an_instance_after_a_kill() {
     };
     let mut node = start();
     node.request(&["service", "add", "shop", "--id", "removed", "--persist"]);
-    node.request(&["service", "add", "shop", "--id", "temporary"]);
+    node.request(&["service", "add", "shop", "--id", "temporary", "--no-persist"]);
     node.request(&["service", "add", "shop", "--id", "kept", "--persist"]);
     node.request(&["service", "remove", "removed"]);
     node.running.kill();

@@ -20,7 +20,7 @@
 //!    of `c`, so `c` announces `Left` and `unreplicated_keys` is 0.
 //!
 //! If `a` fails instead, `c` tries other members. If none is left or the deadline passes, `c` leaves anyway
-//! and `unreplicated_keys` remains 1.
+//! and `unreplicated_keys` remains 1. After [`Engine::leave_if_replicated`], it stays instead.
 
 use crate::engine::Engine;
 use crate::id::NodeId;
@@ -93,6 +93,8 @@ pub(in crate::engine) struct Handoff {
     /// The targets that have answered a status request. A message from any other target may be old, and its
     /// sender may have died since.
     responsive_targets: Set<NodeId>,
+    /// The status to which the node returns if keys remain unreplicated. `None` if it leaves in any case.
+    fallback_status: Option<Status>,
 }
 
 impl Lifecycle {
@@ -119,6 +121,26 @@ impl<S: State> Engine<S> {
     /// Like [`leave`](Self::leave), but the handoff may take up to `limit` while it makes progress. The node
     /// stops [`LEAVE_GRACE`] after that.
     pub fn leave_within(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+            && handoff.fallback_status.take().is_some()
+        {
+            return Ok(());
+        }
+        self.start_handoff(limit, None, now)
+    }
+
+    /// Like [`leave_within`](Self::leave_within), but the node becomes a member again if the handoff ends with
+    /// [unreplicated keys](Self::unreplicated_keys). Calling `leave_within` meanwhile makes the leave final.
+    pub fn leave_if_replicated(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
+        self.start_handoff(limit, Some(self.membership.own().status), now)
+    }
+
+    fn start_handoff(
+        &mut self,
+        limit: Duration,
+        fallback_status: Option<Status>,
+        now: Instant,
+    ) -> Result<(), LeaveError> {
         if self.lifecycle != Lifecycle::Running {
             return Err(LeaveError);
         }
@@ -131,6 +153,7 @@ impl<S: State> Engine<S> {
             hard_deadline: now + limit,
             progress_deadline: now + HANDOFF_TIMEOUT,
             retry_at: now + HANDOFF_RETRY,
+            fallback_status,
             ..Handoff::default()
         });
         for peer in &notified {
@@ -144,7 +167,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
-    /// leaving or has left. A copy on another leaving member does not count.
+    /// leaving, has left, or has just stayed because of them. A copy on another leaving member does not count.
     pub fn unreplicated_keys(&self) -> u64 {
         match self.lifecycle {
             Lifecycle::HandingOff(_) => {
@@ -349,8 +372,22 @@ impl<S: State> Engine<S> {
 
     fn finish_handoff(&mut self, is_complete: bool, now: Instant) {
         self.unreplicated_key_count = if is_complete { 0 } else { self.unreplicated_keys() };
+        if let Lifecycle::HandingOff(Handoff { fallback_status: Some(status), .. }) = self.lifecycle
+            && self.unreplicated_key_count > 0
+        {
+            return self.resume_membership(status);
+        }
         self.lifecycle = Lifecycle::Announcing { until: now + LEAVE_GRACE };
         self.announce_own_status(Status::Left);
+    }
+
+    /// Ends a leave. The new incarnation overrides the `Leaving` record, and a `Left` that peers may have derived from it.
+    fn resume_membership(&mut self, status: Status) {
+        self.lifecycle = Lifecycle::Running;
+        self.handoff_target = None;
+        let own = self.membership.own();
+        let incarnation = own.incarnation.next();
+        self.merge_and_broadcast_member(Member { status, incarnation, ..own.clone() }, None);
     }
 
     /// Announces this node's new status to all connected peers and its nearest neighbours, and returns them.

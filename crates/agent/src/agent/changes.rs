@@ -30,6 +30,11 @@ impl Agent {
         }
     }
 
+    /// Returns `true` if the node's writes end with its process, unless a peer has them. A leaf has no writes of its own.
+    pub(crate) fn has_only_volatile_copies(&self) -> bool {
+        self.uplink.is_none() && (!self.has_disk || self.disk_fault.is_some())
+    }
+
     /// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns
     /// `true` if the store has changed.
     pub(crate) fn apply_change(

@@ -4,6 +4,7 @@ use super::output::Output;
 use super::state::Agent;
 use crate::checks::{RecentRuns, Report};
 use crate::history::HistoryBatch;
+use crate::history::retention::HistoryLimits;
 use crate::rebuild::OldDataCopy;
 use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::services::MonitorOwner;
@@ -140,6 +141,12 @@ impl Agent {
         self.registry.add_monitor(owner, recent_runs);
     }
 
+    /// Makes this node the start of a new cluster, so that it refuses other clusters even while it is empty.
+    pub fn found_cluster(&mut self) {
+        self.guard.identity.establish(&self.engine);
+        self.guard.identity.refresh(&mut self.engine);
+    }
+
     /// Sets the time for which an upload is retained without a deployment. The swarm makes it shorter than its partitions.
     pub fn set_chunk_grace(&mut self, grace: Duration) {
         self.chunks.grace = grace;
@@ -264,6 +271,14 @@ impl Agent {
             self.update_refusal_incident(now);
             self.advance_startup(now);
             self.log_wait_for_seed(now);
+            self.review_chunks(now);
+        }
+    }
+
+    fn review_chunks(&mut self, now: Instant) {
+        if self.has_data() && self.require_member().is_ok() && self.guard.held_by().is_none() {
+            let retention = HistoryLimits::new(self.history.as_deref(), self.engine.state()).retention();
+            self.chunks.review(retention, &mut self.engine, now);
         }
     }
 

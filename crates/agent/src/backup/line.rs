@@ -7,7 +7,7 @@ use crate::tokens::TokenId;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
-use rumormill_core::store::{Key, Reading};
+use rumormill_core::store::{JsonForm, Key, Reading, to_compact_json};
 use rumormill_core::{Kind, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
@@ -125,4 +125,9 @@ pub fn array_elements(value: &Json) -> Option<Vec<Json>> {
 
 pub(super) fn counter_value(value: &Json) -> Option<i64> {
     serde_json::from_str(value.0.get()).ok()
+}
+
+/// Returns a text that is equal for equal JSON values.
+pub(super) fn canonical_text(value: &Json) -> String {
+    to_compact_json(&value.0, JsonForm::Canonical)
 }

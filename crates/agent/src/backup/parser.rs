@@ -1,6 +1,6 @@
 //! Parses a backup. A malformed line fails the whole file, but a value that exceeds a limit fails only its own key.
 
-use super::line::{BackupLine, array_elements, counter_value};
+use super::line::{BackupLine, array_elements, canonical_text, counter_value};
 use crate::chunks::Chunk;
 use crate::reserved::is_reserved;
 use crate::write::parse_byte_list;
@@ -9,6 +9,7 @@ use rumormill_api::leaves::LeafRecord;
 use rumormill_core::Kind;
 use rumormill_core::store::{InvalidKey, InvalidValue, Key, Value};
 use serde_json::value::to_raw_value;
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// Maximum number of errors reported for an invalid file.
@@ -25,7 +26,7 @@ pub struct Backup {
 }
 
 /// The lines of one key, in the order of their kinds. Concurrent writes can give a key several kinds, and an edited file can
-/// repeat one.
+/// repeat a line, or have several lines of a set.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BackupKey {
     pub(super) lines: Vec<BackupLine>,
@@ -70,7 +71,7 @@ impl Backup {
     /// Parses JSON Lines, pretty-printed objects, or a single array. `hash_chunk` is the driver's hash function.
     ///
     /// # Errors
-    /// Fails if any line is malformed.
+    /// Fails if any line is malformed, or if two lines contradict each other.
     pub fn parse(text: &str, hash_chunk: impl Fn(&[u8]) -> Chunk) -> Result<Self, MalformedBackup> {
         Self::parse_extent(text, Extent::WholeFile, hash_chunk)
     }
@@ -97,6 +98,7 @@ impl Backup {
         hash_chunk: impl Fn(&[u8]) -> Chunk,
     ) -> Result<Self, MalformedBackup> {
         let mut lines = Vec::new();
+        let mut line_numbers = Vec::new();
         let mut chunks = Vec::new();
         let mut leaves = Vec::new();
         let mut errors = Vec::new();
@@ -118,13 +120,17 @@ impl Backup {
             };
             for entry in entries {
                 match parse_line(&entry, &hash_chunk) {
-                    Ok(ParsedLine::Key(line)) => lines.push(line),
+                    Ok(ParsedLine::Key(line)) => {
+                        lines.push(line);
+                        line_numbers.push(number);
+                    }
                     Ok(ParsedLine::Chunk(chunk)) => chunks.push(chunk),
                     Ok(ParsedLine::Leaf(record)) => leaves.push(record),
                     Err(error) => errors.push(format!("line {number} is not a valid backup entry: {error}")),
                 }
             }
         }
+        errors.extend(find_contradictions(&lines, &line_numbers));
         if !errors.is_empty() {
             return Err(MalformedBackup(errors));
         }
@@ -133,7 +139,6 @@ impl Backup {
 
     /// Groups well-formed lines of keys and revocations.
     pub fn from_lines(mut lines: Vec<BackupLine>) -> Self {
-        // The sort is stable, so repeated lines keep their order.
         lines.sort_by(|a, b| a.key.cmp(&b.key).then(a.kind.cmp(&b.kind)));
         let mut backup = Self::default();
         for mut line in lines {
@@ -168,6 +173,11 @@ impl BackupKey {
         &self.lines[0]
     }
 
+    /// Returns `true` if one of the key's values has no TTL.
+    pub fn is_permanent(&self) -> bool {
+        self.lines.iter().any(|line| line.expires_us.is_none())
+    }
+
     pub fn has_several_kinds(&self) -> bool {
         self.lines.iter().any(|line| line.kind != self.first_line().kind)
     }
@@ -192,6 +202,26 @@ pub fn describe_json_error(error: &serde_json::Error) -> String {
         Some((found, expected)) if !found.starts_with("unknown field") => format!("expected {expected}"),
         _ => text.to_owned(),
     }
+}
+
+/// Describes each line that has another value than an earlier line of its key and kind. The lines of a set are united instead.
+fn find_contradictions(lines: &[BackupLine], line_numbers: &[usize]) -> Vec<String> {
+    let content = |line: &BackupLine| (canonical_text(&line.value), line.binary, line.expires_us);
+    let mut first_lines = BTreeMap::new();
+    let mut contradictions = Vec::new();
+    for (line, number) in lines.iter().zip(line_numbers) {
+        if line.kind == Kind::Set || line.revoked_token().is_some() {
+            continue;
+        }
+        let (first, first_number) = *first_lines.entry((&line.key, line.kind)).or_insert((line, number));
+        if first != line && content(first) != content(line) {
+            contradictions.push(format!(
+                "line {first_number} and line {number} have different values of '{}', so remove one of them",
+                line.key
+            ));
+        }
+    }
+    contradictions
 }
 
 fn parse_line(entry: &Json, hash_chunk: impl Fn(&[u8]) -> Chunk) -> Result<ParsedLine, MalformedLine> {
@@ -305,6 +335,10 @@ mod tests {
             ("{\"key\":\"a\",\"kind\":\"register\"}", "missing field `value`"),
             ("{\"key\":\"\",\"kind\":\"register\",\"value\":1}", "line 1"),
             ("{\"key\":\"rumormill:x\",\"kind\":\"register\",\"value\":1}", "a reserved key"),
+            (
+                "{\"key\":\"a\",\"kind\":\"counter\",\"value\":1}\n\n{\"key\":\"a\",\"kind\":\"counter\",\"value\":2}",
+                "line 1 and line 3 have different values of 'a'",
+            ),
             ("{}\n{}\n{}", "line 1 is not a valid backup entry: missing field `key`; line 2"),
             ("{\"key\":\"a\",\n\"kind\"", "the entry at line 1 is not valid JSON"),
         ] {

@@ -3,14 +3,14 @@
 //! A plan uses ordinary writes where they suffice, because all releases accept those. Concurrent writes can also produce a set
 //! beyond its limit, more values than fit in a request, and several kinds. Those need [`RestoreStep::Append`].
 
-use super::line::{BackupLine, StoredEntry, array_elements, counter_value};
+use super::line::{BackupLine, StoredEntry, array_elements, canonical_text, counter_value};
 use super::parser::BackupKey;
 use crate::chunks::{ChunkHash, manifest_in_json};
 use crate::tokens::TokenId;
 use crate::write::{APPENDED_VALUES_MAX, Condition, TTL_MAX};
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
-use rumormill_core::store::{InvalidValue, JsonForm, Limits, to_compact_json};
+use rumormill_core::store::{InvalidValue, Limits};
 use serde_json::value::to_raw_value;
 use std::collections::BTreeSet;
 
@@ -100,7 +100,7 @@ pub(super) fn plan_key(
     if let Some(error) = key.exceeded_limit {
         return Err(error.into());
     }
-    let wanted = wanted_values(key, overwrites, now_us);
+    let wanted = wanted_values(key, now_us);
     let mut plan = KeyPlan { outcome: RestoreOutcome::Expired, manifest: None, steps: Vec::new() };
     let Some((first, other_kinds)) = wanted.split_first() else { return Ok(plan) };
     if let Some(token) = first.line.revoked_token() {
@@ -263,14 +263,13 @@ impl Wanted {
     }
 }
 
-/// Returns one value for each kind that has not expired. Repeated lines of a set are united. Other repeated lines have the effect
-/// of restoring them in turn.
-fn wanted_values(key: &BackupKey, overwrites: bool, now_us: u64) -> Vec<Wanted> {
+/// Returns one value for each kind that has not expired. Repeated lines of a set are united, and others are equal.
+fn wanted_values(key: &BackupKey, now_us: u64) -> Vec<Wanted> {
     let live: Vec<&BackupLine> =
         key.lines.iter().filter(|line| remaining_ms(line, now_us) != Some(0)).collect();
     let mut wanted = Vec::new();
     for lines in live.chunk_by(|a, b| a.kind == b.kind) {
-        let line = if overwrites { lines[lines.len() - 1] } else { lines[0] };
+        let line = lines[0];
         let value = if line.kind == Kind::Set { unite(lines) } else { line.value.clone() };
         let ttl_ms = remaining_ms(line, now_us);
         wanted.push(Wanted { line: BackupLine { key: line.key.clone(), value, ..*line }, ttl_ms });
@@ -341,8 +340,4 @@ fn batch_length(values: &[Json]) -> usize {
 fn difference(set: &[Json], other: &[Json]) -> Vec<Json> {
     let other: BTreeSet<String> = other.iter().map(canonical_text).collect();
     set.iter().filter(|element| !other.contains(&canonical_text(element))).cloned().collect()
-}
-
-fn canonical_text(value: &Json) -> String {
-    to_compact_json(&value.0, JsonForm::Canonical)
 }

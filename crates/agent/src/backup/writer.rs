@@ -44,7 +44,8 @@ pub struct BackupOptions<'a> {
 #[derive(Debug, Default)]
 pub struct BackupSummary {
     pub key_count: u64,
-    /// The number of revocations that the source has, even if the backup omits them.
+    /// The number of keys of which a value has no TTL.
+    pub permanent_key_count: u64,
     pub revocation_count: u64,
     /// The number of leaves that have not been removed.
     pub leaf_count: u64,
@@ -76,7 +77,7 @@ pub async fn write_backup<S: BackupSource>(
     Ok(writer.summary)
 }
 
-/// Returns what `backup --revocations` would write for a node with this store. It visits every entry.
+/// Returns what `backup` would write for a node with this store. It visits every entry.
 pub fn encode_store(store: &Store) -> String {
     let options = BackupOptions { prefix: "", includes_revocations: true, is_scoped: false };
     let mut text = String::new();
@@ -99,21 +100,19 @@ struct BackupWriter<'a, S, O> {
 
 impl<S: BackupSource, O: FnMut(&str) -> Result<(), S::Error>> BackupWriter<'_, S, O> {
     async fn write_revocations(&mut self) -> Result<(), S::Error> {
-        if self.options.is_scoped && !self.options.includes_revocations {
+        if !self.options.includes_revocations {
             return Ok(());
         }
         let listing = self.source.list(Family::Revocation.prefix(), |entries| {
             self.summary.revocation_count += entries.len() as u64;
-            if self.options.includes_revocations {
-                (self.output)(&encode_lines(entries.into_iter().map(BackupLine::from)))?;
-            }
-            Ok(())
+            (self.output)(&encode_lines(entries.into_iter().map(BackupLine::from)))
         });
         listing.await
     }
 
     async fn write_keys(&mut self) -> Result<(), S::Error> {
         let mut previous_key = String::new();
+        let mut previous_permanent_key = String::new();
         let listing = self.source.list(self.options.prefix, |mut entries| {
             entries.retain(|entry| !is_reserved(&entry.key));
             let lines: Vec<BackupLine> = entries.into_iter().map(BackupLine::from).collect();
@@ -122,6 +121,10 @@ impl<S: BackupSource, O: FnMut(&str) -> Result<(), S::Error>> BackupWriter<'_, S
                 if line.key != previous_key {
                     self.summary.key_count += 1;
                     previous_key.clone_from(&line.key);
+                }
+                if line.expires_us.is_none() && line.key != previous_permanent_key {
+                    self.summary.permanent_key_count += 1;
+                    previous_permanent_key.clone_from(&line.key);
                 }
                 if let Some(manifest) = line.manifest() {
                     self.large_bundles.push((line.key.clone(), manifest));

@@ -8,8 +8,25 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::BTreeSet;
 
+/// The treatment of the revisions that are not in use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Revisions {
+    KeepLatest,
+    Release,
+}
+
 /// Collects the chunks of a key. Uploads, and chunks whose claim may still arrive, are kept for `grace`.
 pub(crate) fn collect(key: &Key, grace: Duration, engine: &mut Engine<Store>, now: Instant) {
+    collect_claims(key, grace, Revisions::KeepLatest, engine, now);
+}
+
+pub(super) fn collect_claims(
+    key: &Key,
+    grace: Duration,
+    revisions: Revisions,
+    engine: &mut Engine<Store>,
+    now: Instant,
+) {
     let store = engine.state();
     let claims = Claims::read(key, store);
     if !claims.unknown.is_empty() {
@@ -18,7 +35,7 @@ pub(crate) fn collect(key: &Key, grace: Duration, engine: &mut Engine<Store>, no
     let is_recent =
         |written_us: u64| store.unix(now).as_micros() < written_us.saturating_add(grace.as_micros());
     let in_use = manifests_in_use(key, store);
-    let latest = claims.latest_revisions();
+    let latest = if revisions == Revisions::KeepLatest { claims.latest_revisions() } else { Vec::new() };
     let is_retained = |stored: &&StoredClaim| match &stored.claim.revision {
         _ if stored.claim.manifest.is_some_and(|manifest| in_use.contains(&manifest)) => true,
         Some(_) => latest.iter().any(|revision| revision.has_files_of(&stored.claim)),
@@ -86,7 +103,7 @@ pub(super) fn manifests_in_use(key: &Key, store: &Store) -> BTreeSet<ChunkHash> 
 }
 
 /// Returns `true` if the claim has arrived before its write, and that write would become the key's value.
-fn is_value_on_its_way(claim: &Claim, key: &Key, store: &Store) -> bool {
+pub(super) fn is_value_on_its_way(claim: &Claim, key: &Key, store: &Store) -> bool {
     let Some(revision) = &claim.revision else { return false };
     let (writes, _) = store.register_writes(key);
     let would_win = writes.iter().all(|write| write.value.is_none() || write.stamp_us < revision.stamp_us);
@@ -112,7 +129,7 @@ fn select_chunks(key: &Key, is_selected: impl Fn(ChunkHash, u64) -> bool, store:
     selected.map(|(_, register)| register.key).collect()
 }
 
-fn delete_all(registers: &[Key], engine: &mut Engine<Store>, now: Instant) {
+pub(super) fn delete_all(registers: &[Key], engine: &mut Engine<Store>, now: Instant) {
     for register in registers {
         engine.delete(register, now);
     }

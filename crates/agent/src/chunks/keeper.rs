@@ -2,6 +2,7 @@
 
 use super::claims::{Claim, Claims, Revision, parse_claim_key};
 use super::collection::{collect, manifests_in_use};
+use super::expiry::{REVIEW_INTERVAL, review_keys};
 use super::registers::{
     ChunkHash, bytes_of, chunk_key, manifest_in, manifest_of, missing_chunks, parse_chunk_key, parse_manifest,
 };
@@ -23,6 +24,7 @@ pub(crate) struct ChunkKeeper {
     restored: BTreeSet<Key>,
     /// The registers of the manifests that clients have sent to this process, and that have not become a key's value since.
     undeployed: BTreeSet<Key>,
+    next_review_at: Instant,
 }
 
 impl ChunkKeeper {
@@ -32,6 +34,7 @@ impl ChunkKeeper {
             chunks: BTreeMap::new(),
             restored: BTreeSet::new(),
             undeployed: BTreeSet::new(),
+            next_review_at: Instant::ZERO,
         };
         keeper.on_store_replaced(store);
         keeper
@@ -69,6 +72,14 @@ impl ChunkKeeper {
         if !Claims::read(key, store).own().any(|own| own.claim == claim && own.written_us > renewed_since_us)
         {
             claim.write(key, engine, now);
+        }
+    }
+
+    /// Releases expired chunks, if a review is due. `retention` is that of this node's history.
+    pub(crate) fn review(&mut self, retention: Duration, engine: &mut Engine<Store>, now: Instant) {
+        if now >= self.next_review_at {
+            self.next_review_at = now + REVIEW_INTERVAL;
+            review_keys(retention, self.grace, engine, now);
         }
     }
 

@@ -7,7 +7,7 @@
 //! so a node without a history knows them too. Two rules keep every claimed bundle complete:
 //!
 //! 1. `collection` deletes a chunk only together with all claims that need it. It keeps the claims of the latest three revisions,
-//!    of the running rollout, and of the uploads of the last hour.
+//!    of the running rollout, and of the uploads of the last hour. If the key no longer has a bundle, `expiry` ends its revisions.
 //! 2. A collector may not have received a claim, for example during a partition. The claim's owner then receives the delete of a
 //!    chunk that it still needs, and `keeper` writes that chunk again before the delete reaches its disk.
 //!
@@ -20,6 +20,7 @@
 mod registers;
 mod claims;
 mod collection;
+mod expiry;
 mod keeper;
 mod access;
 

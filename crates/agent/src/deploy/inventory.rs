@@ -23,8 +23,8 @@ use std::rc::Rc;
 /// Maximum number of the keys of leaves that a list has, with problems and without.
 const LEAF_KEYS_MAX: usize = 100;
 
-const PARTIAL_DATA_WARNING: &str = "a template lists keys, services or members, of which this machine can read only a part, or it names a set or \
-     counter, which a leaf cannot receive";
+const PARTIAL_DATA_WARNING: &str = "a template names a set or a counter, which a leaf cannot receive, or a `sync` of 0.7.0 has rendered a partial \
+     listing";
 
 pub(crate) struct Inventory<'a> {
     fleet: &'a Fleet,

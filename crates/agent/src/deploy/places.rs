@@ -253,7 +253,6 @@ impl Inventory<'_> {
     }
 
     /// Returns `true` if no machine has passed the key's present bundle, and some have rejected it or are subject to its places.
-    /// A rollback would give such a bundle to all machines, without a limit on failures.
     pub(crate) fn is_unproven(&self, key: &Key, bundle: &Bundle) -> bool {
         let version = &bundle.version;
         let mut has_rejection = false;

@@ -190,10 +190,10 @@ pub enum HistoryError {
         /// The description of the cause.
         reason: &'static str,
     },
-    /// The previous bundle of the key was halted or stalled, so a rollback would give it to machines that never ran it.
+    /// The previous bundle of the key was halted or stalled, so a rollback to it would not reach all machines.
     #[error(
-        "nothing was changed: the preceding deployment was halted or stalled, and a rollback would give its revision {revision} \
-         of '{key}' to the remaining machines without a limit; select a revision from `rumormill deploy history` and pass it \
+        "nothing was changed: the preceding deployment was halted or stalled, so its revision {revision} \
+         of '{key}' would not reach all machines; select a revision from `rumormill deploy history` and pass it \
          to `rumormill deploy rollback --to`"
     )]
     #[non_exhaustive]

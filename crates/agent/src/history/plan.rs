@@ -6,7 +6,7 @@ use super::state::HistoryState;
 use super::timeline::KeyTimeline;
 use super::version::{PriorRead, Version, VersionKind, format_id};
 use rumormill_api::exact::Json;
-use rumormill_api::history::{RollbackChange, RollbackView, SkippedKey};
+use rumormill_api::history::{OverwrittenValue, RollbackChange, RollbackView, SkippedKey};
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::hash::{chain, part};
 use rumormill_core::rollout::LatestChange;
@@ -22,8 +22,15 @@ pub(crate) struct RollbackStep {
     pub(crate) value: Option<Value>,
     /// ID of the restored version.
     restored_version_id: Option<u64>,
-    /// ID of the value that the write replaces.
-    replaced_version_id: Option<u64>,
+    replaced: Option<ReplacedWrite>,
+}
+
+/// The write that reads return before a rollback.
+#[derive(Debug, Clone)]
+struct ReplacedWrite {
+    id: u64,
+    value: Value,
+    has_ttl: bool,
 }
 
 #[derive(Debug, Default)]
@@ -100,7 +107,9 @@ impl RollbackPlan {
                 key: key.clone(),
                 value: value.cloned(),
                 restored_version_id: version,
-                replaced_version_id: replaces,
+                replaced: current.and_then(|write| {
+                    Some(ReplacedWrite { id: write.id, value: write.value?.clone(), has_ttl: write.expires })
+                }),
             });
         }
     }
@@ -116,10 +125,8 @@ impl RollbackPlan {
     /// Returns a hash that changes if the plan or a value that it replaces changes.
     pub(crate) fn hash(&self) -> String {
         let step = |step: &RollbackStep| {
-            part(
-                step.key.as_str(),
-                &[step.restored_version_id, step.replaced_version_id].map(Option::unwrap_or_default),
-            )
+            let replaced_id = step.replaced.as_ref().map(|replaced| replaced.id);
+            part(step.key.as_str(), &[step.restored_version_id, replaced_id].map(Option::unwrap_or_default))
         };
         let rollouts = self.rollouts.iter().map(|rollout| part(&rollout.id, &[]));
         format_id(self.steps.iter().map(step).chain(rollouts).fold(0, chain))
@@ -132,7 +139,8 @@ impl RollbackPlan {
             change.value = step.value.as_ref().map(|value| Json(value.to_raw()));
             change.deleted = step.value.is_none();
             change.binary = matches!(step.value, Some(Value::Bytes(_)));
-            change.created = step.replaced_version_id.is_none();
+            change.created = step.replaced.is_none();
+            change.replaced = step.replaced.as_ref().map(ReplacedWrite::view);
             change.version = step.restored_version_id.map(format_id);
             change
         };
@@ -145,6 +153,15 @@ impl RollbackPlan {
         let mut aborted = AbortedRollouts::default();
         aborted.rollouts.clone_from(&self.rollouts);
         view.aborted = Some(aborted);
+        view
+    }
+}
+
+impl ReplacedWrite {
+    fn view(&self) -> OverwrittenValue {
+        let mut view = OverwrittenValue::new(format_id(self.id), Json(self.value.to_raw()));
+        view.binary = matches!(self.value, Value::Bytes(_));
+        view.has_ttl = self.has_ttl;
         view
     }
 }

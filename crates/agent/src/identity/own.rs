@@ -20,7 +20,8 @@ struct Record {
     identity: Identity,
     /// The earliest known process of other members, including removed ones, in the order of their discovery.
     members: Vec<Process>,
-    /// The seeds for which the node was still waiting when its peers established their common identity.
+    /// The seeds for which the node was still waiting when its peers established their common identity, or an operator
+    /// ended the wait.
     awaited_seeds: Vec<Address>,
     /// Whether the node has adopted an established identity, and has received none of its data yet.
     is_newcomer: bool,
@@ -83,10 +84,7 @@ impl OwnIdentity {
 
     /// Applies the changes of the store and of the seeds.
     pub(crate) fn refresh(&mut self, engine: &mut Engine<Store>) {
-        if !self.get().is_established
-            && !engine.may_find_cluster_at_seeds()
-            && has_client_data(engine.state())
-        {
+        if !self.get().is_established && !self.may_find_cluster(engine) && has_client_data(engine.state()) {
             self.establish(engine);
         }
         if self.record.is_newcomer {
@@ -98,6 +96,20 @@ impl OwnIdentity {
             self.record.awaited_seeds.retain(|seed| unanswered.contains(seed));
         }
         engine.set_cluster_fingerprint(self.get().fingerprint());
+    }
+
+    /// Declares that the seeds which have not responded have no other cluster. They are still accepted if they return.
+    pub(crate) fn give_up_on_seeds(&mut self, engine: &Engine<Store>) {
+        if !self.get().is_established {
+            self.record.awaited_seeds = engine.unanswered_seeds();
+        }
+    }
+
+    /// Returns `true` if this node's writes may be meant for the cluster of a seed.
+    fn may_find_cluster(&self, engine: &Engine<Store>) -> bool {
+        let awaited = &self.record.awaited_seeds;
+        let has_given_up = !awaited.is_empty() && engine.unanswered_seeds() == *awaited;
+        !has_given_up && engine.may_find_cluster_at_seeds()
     }
 
     /// Passes the record to the store. Call this before each save of the store.
@@ -207,7 +219,7 @@ impl OwnIdentity {
         }
     }
 
-    fn establish(&mut self, engine: &Engine<Store>) {
+    pub(crate) fn establish(&mut self, engine: &Engine<Store>) {
         let identity = &mut self.record.identity;
         if identity.founders.is_empty() {
             identity.founders.insert(own_process(engine));

@@ -5,15 +5,12 @@ use rumormill_api::reports::MachineReport;
 
 #[derive(Debug, Clone, Default)]
 pub struct DataGaps {
-    /// Whether a template lists keys, services or members, of which the node sends only a part.
-    pub has_partial_listing: bool,
     /// The keys that a template names and the node does not have. On a leaf, they can be sets or counters.
     pub absent_keys: Vec<String>,
 }
 
 impl DataGaps {
     pub fn add_to(&self, report: &mut MachineReport) {
-        report.has_partial_data = self.has_partial_listing;
         // One key beyond the limit shows the node that the list is incomplete.
         report.absent_keys = self.absent_keys.iter().take(KEYS_MAX + 1).cloned().collect();
     }

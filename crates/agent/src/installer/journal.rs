@@ -116,8 +116,12 @@ impl Journal {
         records.find(|record| record.version == id).cloned().unwrap_or_default()
     }
 
-    pub(super) fn latest_place(&self, pool: Pool) -> Option<Place> {
-        let record = self.versions.iter().rfind(|record| record.place() == Some(pool))?;
+    /// Returns the machine's place for the `wanted` version, which after a rollback is not the newest, or else its latest place.
+    pub(super) fn relevant_place(&self, pool: Pool, wanted: Option<&str>) -> Option<Place> {
+        let with_place = || self.versions.iter().filter(|record| record.place() == Some(pool));
+        let record = with_place()
+            .find(|record| Some(record.version.as_str()) == wanted)
+            .or(with_place().next_back())?;
         let stage = if record.has_passed { PlaceStage::Passed } else { PlaceStage::Started };
         Some(Place { version: record.version.clone(), stage })
     }

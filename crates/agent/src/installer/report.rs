@@ -63,8 +63,9 @@ impl Installer {
 
     /// Adds the places that the machine has or claims.
     fn add_places(&self, report: &mut MachineReport) {
-        report.place = self.journal.latest_place(Pool::Regular);
-        report.spare_place = self.journal.latest_place(Pool::Spare);
+        let wanted = self.wanted().map(|bundle| bundle.version.as_str());
+        report.place = self.journal.relevant_place(Pool::Regular, wanted);
+        report.spare_place = self.journal.relevant_place(Pool::Spare, wanted);
         if let Some(Turn { change, is_in_use, pool, is_tested, .. }) = &self.schedule.turn {
             let needs_admission = !is_in_use && self.needs_admission(change);
             if self.journal.record(change.id()).place().is_some() {

@@ -199,7 +199,8 @@ impl Installer {
 
     fn spread_delay(&self, change: &Change) -> Duration {
         let spread_ms = match change.bundle.options.admission_spread_ms {
-            Some(spread_ms) if self.node.evidence.admission.is_some() && change.data.is_none() => spread_ms,
+            _ if change.data.is_some() => change.bundle.data_spread_ms(),
+            Some(spread_ms) if self.node.evidence.admission.is_some() => spread_ms,
             _ => change.bundle.fields.spread_ms,
         };
         let delay_ms = match self.node.evidence.spread_position_ppm {

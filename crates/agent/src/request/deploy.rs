@@ -99,6 +99,16 @@ impl Deploy {
     }
 }
 
+/// Returns the number of failures that halts the deployment. A forced one has no trials that could fail.
+fn failure_limit(body: &DeployRequest) -> Result<Option<NonZeroU32>, RolloutError> {
+    if body.no_failure_limit && body.max_failures.is_some() {
+        return Err(invalid_request("a deployment cannot both have and not have a limit on failures"));
+    }
+    let limit = NonZeroU32::new(body.max_failures.unwrap_or(1))
+        .ok_or_else(|| invalid_request("the maximum number of failures must be at least 1"))?;
+    Ok(if body.no_failure_limit || body.force { None } else { Some(limit) })
+}
+
 /// Adds the key's version if it has not reached all machines. After the next deployment, the reports no longer show its results.
 fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> BundleOptions {
     let Some(bundle) = Bundle::read(key, agent.engine.state()) else { return options };
@@ -163,13 +173,11 @@ impl Deployment {
         }
         let soak_ms = body.soak_ms.unwrap_or(DEFAULT_SOAK_MS);
         let warm_up_ms = body.warm_up_ms.unwrap_or_default();
-        if body.max_failures == Some(0) {
-            return Err(invalid_request("the maximum number of failures must be at least 1"));
-        }
+        let max_failures = failure_limit(&body)?;
         let options = BundleOptions {
             try_keys: body.try_keys,
-            max_failures: body.max_failures.and_then(NonZeroU32::new),
-            admission_spread_ms: body.max_failures.map(|_| body.spread_ms.unwrap_or(0)),
+            max_failures,
+            admission_spread_ms: max_failures.map(|_| body.spread_ms.unwrap_or(0)),
             repair: body.repair,
             ..BundleOptions::default()
         };
@@ -226,7 +234,6 @@ impl Deployment {
                 start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &inventory));
                 start.warnings.extend(warnings::timed_machines(&self.key, &self.bundle, &inventory));
                 start.warnings.extend(warnings::exempt_machines(&self.key, &self.bundle, &inventory));
-                start.warnings.extend(warnings::dropped_limit(existing.as_ref(), &self.bundle));
                 start.warnings.extend(warnings::withdrawn_files(&self.key, &self.bundle, agent, now));
                 &self.bundle
             }

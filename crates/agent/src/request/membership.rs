@@ -38,10 +38,12 @@ impl Request for Drain {
     }
 }
 
-/// Begins a graceful leave, unless one has begun. The engine's event `Stopped` follows within `limit`.
+/// Begins a graceful leave, unless one has begun. Within `limit`, the engine emits `Stopped`, or the node is active again.
 #[derive(Debug, Clone)]
 pub struct Leave {
     pub limit: Duration,
+    /// Whether the node leaves even if it has keys that neither a peer nor its disk has.
+    pub is_forced: bool,
 }
 
 impl Request for Leave {
@@ -51,7 +53,14 @@ impl Request for Leave {
     async fn run<S: Session>(self, session: S) -> Result<(), Stopped> {
         let grace = LEAVE_GRACE * 5 / 4;
         let handoff = Duration::from_micros(self.limit.as_micros().saturating_sub(grace.as_micros()));
-        call(&session, move |agent, now| agent.engine.leave_within(handoff, now)).await.map(drop)
+        let begun = call(&session, move |agent, now| {
+            if !self.is_forced && agent.has_only_volatile_copies() {
+                agent.engine.leave_if_replicated(handoff, now)
+            } else {
+                agent.engine.leave_within(handoff, now)
+            }
+        });
+        begun.await.map(drop)
     }
 }
 
@@ -103,6 +112,7 @@ impl Request for AcceptDataLoss {
 fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
     let lacked_data = agent.engine.accept_data_loss(now);
     if lacked_data {
+        agent.guard.identity.give_up_on_seeds(&agent.engine);
         warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
     }
     lacked_data

@@ -4,10 +4,10 @@ use super::abort;
 use super::session::{ENTRIES_PER_CALL, Request, Session, call, require_ready, save};
 use crate::agent::Agent;
 use crate::history::HistoryError;
-use crate::history::plan::{RollbackPlan, RollbackStep};
+use crate::history::plan::{RollbackPlan, RollbackStep, require_register};
 use crate::history::prefix_plan::PrefixRollbackPlanner;
 use crate::history::state::HistoryState;
-use crate::revisions::plan::{contains_bundle, plan_plain_rollback, prepare_bundles};
+use crate::revisions::plan::{contains_bundle, plan_plain_rollback, require_bundle_chunks};
 use crate::write::{self, ChangeError, ValidatedChange};
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackView};
 use rumormill_core::engine::SyncState;
@@ -31,20 +31,25 @@ impl Request for RollBackKey {
 
     async fn run<S: Session>(self, session: S) -> Result<RollbackView, HistoryError> {
         let key = write::parse_client_key(&self.key)?;
-        let KeyRollback { version, dry_run, .. } = self.request;
+        let KeyRollback { version, before, dry_run, plan: expected, .. } = self.request;
         let token = session.token_name().unwrap_or_default();
         require_ready(&session).await?;
         // One call plans and aborts, so that no commit comes between the two.
         let plan = call(&session, move |agent, now| {
-            let mut plan = plan_key_rollback(&key, version.as_deref(), agent, now)?;
-            prepare_bundles(&mut plan, agent.engine.state())?;
-            let running = Status::read(agent.engine.state(), &key).filter(Status::is_running);
-            plan.rollouts = if dry_run {
-                abort::describe(running.as_slice(), agent, now)
-            } else {
-                abort::abort_all(running.as_slice(), &token, agent, now)?
+            let mut plan = match &version {
+                Some(version) if before => plan_undo(&key, version, agent, now)?,
+                _ => plan_key_rollback(&key, version.as_deref(), agent, now)?,
             };
-            Ok::<_, HistoryError>(plan)
+            require_bundle_chunks(&plan, agent.engine.state())?;
+            let running = Status::read(agent.engine.state(), &key).filter(Status::is_running);
+            plan.rollouts = abort::describe(running.as_slice(), agent, now);
+            if expected.is_some_and(|expected| expected != plan.hash()) {
+                return Err(HistoryError::PlanChanged);
+            }
+            if !dry_run {
+                plan.rollouts = abort::abort_all(running.as_slice(), &token, agent, now)?;
+            }
+            Ok(plan)
         });
         execute_rollback(&session, plan.await??, dry_run).await
     }
@@ -92,7 +97,7 @@ async fn plan_and_abort(
         if running_before.iter().any(has_ended) {
             return Ok(None);
         }
-        prepare_bundles(&mut plan, agent.engine.state())?;
+        require_bundle_chunks(&plan, agent.engine.state())?;
         plan.rollouts = abort::describe(&running, agent, now);
         if request.plan.is_some_and(|expected| expected != plan.hash()) {
             return Err(HistoryError::PlanChanged);
@@ -172,6 +177,24 @@ fn plan_key_rollback(
         Some(_) => RollbackPlan::for_key(state.ok_or(HistoryError::Disabled)?, store, key, version),
         None => RollbackPlan::for_latest_change(state, store, key, now),
     }
+}
+
+/// Plans the rollback of a key to its state before `version`.
+fn plan_undo(key: &Key, version: &str, agent: &Agent, now: Instant) -> Result<RollbackPlan, HistoryError> {
+    let history = agent.key_history(key, usize::MAX, now);
+    if !history.enabled {
+        return Err(HistoryError::Disabled);
+    }
+    let predecessor =
+        history.predecessor(version).map_err(|_| HistoryError::PreviousUnknown { key: key.to_string() })?;
+    if let Some(predecessor) = predecessor {
+        return plan_key_rollback(key, Some(&predecessor.id), agent, now);
+    }
+    let store = agent.engine.state();
+    require_register(key, store)?;
+    let mut plan = RollbackPlan::default();
+    plan.add_restore_step(store, key, None, None);
+    Ok(plan)
 }
 
 async fn plan_prefix_rollback(

@@ -99,6 +99,9 @@ families! {
     Chunk = "rumormill:rollout:chunk:", readers: WhileInUse, visibility: Hidden;
     /// `KEY:ID`: a claim that retains chunks.
     ChunkClaim = "rumormill:rollout:bundle:", readers: Unscoped, visibility: Hidden;
+    /// `KEY:MS`: the retention of a member's history, for which the chunks outlast the key's last bundle.
+    /// `KEY:ended`: a register whose timestamp starts that time.
+    ChunkTerm = "rumormill:rollout:term:", readers: Unscoped, visibility: Hidden;
     /// `NAME:ID:grant` or `NAME:ID:removed`. A removal is a permanent mark, because a delete of the grant would lose against
     /// a concurrent change.
     LeafRecord = "rumormill:rollout:leaf:id:", readers: Unscoped, visibility: Hidden;

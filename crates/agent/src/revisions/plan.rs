@@ -1,7 +1,7 @@
 //! Plans the rollback of a bundle, for `deploy rollback` and for a plain `rollback` without a version.
 
 use super::error::RevisionError;
-use super::lineage::{Lineage, NoTarget, Revision, Shortfall, looks_like_bundle, parse_bundle};
+use super::lineage::{Lineage, NoTarget, Revision, Shortfall, looks_like_bundle};
 use crate::agent::Agent;
 use crate::chunks;
 use crate::deploy::Bundle;
@@ -12,7 +12,7 @@ use rumormill_api::inventory::MachineState;
 use rumormill_api::revisions::{BundleRollbackView, MachinePath};
 use rumormill_core::engine::SyncState;
 use rumormill_core::rollout::{Connectivity, LatestChange};
-use rumormill_core::store::{Key, Value};
+use rumormill_core::store::Key;
 use rumormill_core::{Instant, Store};
 
 /// The write of a rollback, and its description without the rollouts and the hash.
@@ -64,10 +64,10 @@ pub(crate) fn plan_deploy_rollback(
         }
     };
     let is_current = current.is_some_and(|current| current.version == target.bundle.version);
-    // A rollback to the current version must not lift a halt of that version. It only removes a TTL.
+    // A rollback to the current version only removes a TTL.
     let value = if is_current { store.register(key) } else { target.entry.write.value.as_ref() };
     plan.writes.add_restore_step(store, key, value, Some(target.entry.write.id));
-    prepare_bundles(&mut plan.writes, store)?;
+    require_bundle_chunks(&plan.writes, store)?;
     if !plan.writes.steps.is_empty() {
         plan.view.to = Some(lineage.view(target.entry, key, store));
         plan.view.archive = Some(target.bundle.fields.archive.clone());
@@ -105,38 +105,14 @@ pub(crate) fn plan_plain_rollback(
     Ok(plan)
 }
 
-/// Adjusts the bundles that a rollback writes. Fails if the node lacks chunks of one.
-pub(crate) fn prepare_bundles(plan: &mut RollbackPlan, store: &Store) -> Result<(), HistoryError> {
-    remove_failure_limits(plan, store);
+/// Fails if the node lacks chunks of a bundle that a rollback writes.
+pub(crate) fn require_bundle_chunks(plan: &RollbackPlan, store: &Store) -> Result<(), HistoryError> {
     for step in &plan.steps {
         if let Some(value) = &step.value {
             chunks::require_chunks(&step.key, value, store)?;
         }
     }
     Ok(())
-}
-
-/// Removes `max_failures` from the bundles that a rollback writes, because a halt must never delay a rollback. Their versions
-/// stay the same. A write that would then change nothing is dropped.
-fn remove_failure_limits(plan: &mut RollbackPlan, store: &Store) {
-    plan.steps.retain_mut(|step| {
-        let Some(value) = step.value.as_ref().and_then(without_failure_limit) else { return true };
-        let (live, _) = store.register_writes(&step.key);
-        let is_needed = store.register(&step.key) != Some(&value) || live.iter().any(|write| write.expires);
-        step.value = Some(value);
-        is_needed
-    });
-}
-
-/// Returns `None` unless the value is a bundle with `max_failures`.
-fn without_failure_limit(value: &Value) -> Option<Value> {
-    // The search is much cheaper than parsing each value of a large prefix.
-    if !matches!(value, Value::Json(json) if json.contains("max_failures")) {
-        return None;
-    }
-    let mut bundle = parse_bundle(value)?;
-    bundle.options.max_failures.take()?;
-    Some(Value::Json(bundle.to_json().into()))
 }
 
 fn previous_revision<'a>(
@@ -161,7 +137,7 @@ fn previous_revision<'a>(
         NoTarget::Exhausted => HistoryError::NoEarlierRevision { key: key.to_string() },
         NoTarget::Unknown => unknown("earlier writes were missed, purged or evicted, or have expired"),
     })?;
-    // Some machines run such a bundle and others its predecessor. A rollback would give it to those that the limit has protected.
+    // Some machines run such a bundle and others its predecessor. A rollback to it would stop again, and leave the others as they are.
     let inventory = agent.inventory();
     let bundle = previous.bundle;
     // The reports show a stall only until the next bundle arrives. They can show a halt that began after its deployment.

@@ -80,10 +80,10 @@ impl CheckDefinition {
     }
 
     /// Returns the stand-in for a check that the node cannot run. It is a fixed check with an ID, which version 0.3.0 can load.
-    pub fn rejected(id: String, reason: String, health: Health) -> Self {
+    pub fn rejected(id: String, reason: String) -> Self {
         Self {
             notes: reason,
-            initial_health: Some(health),
+            initial_health: Some(Health::Down),
             ..Self::new(id, CheckKind::Fixed, RegistrationApi::Consul)
         }
     }

@@ -141,7 +141,9 @@ impl SavedCheck {
             // The service may not have survived whatever stopped the node.
             return Ok(Check::new(self.definition, Health::Down, NOT_CHECKED, now));
         }
-        let mut check = Check::new(self.definition, self.health, &self.output, now);
+        // Releases before 0.8.0 could save a rejected check as passing.
+        let health = if self.definition.is_rejected() { Health::Down } else { self.health };
+        let mut check = Check::new(self.definition, health, &self.output, now);
         if check.definition.api == RegistrationApi::Consul && !check.definition.is_rejected() {
             check.ttl_expires_at =
                 Some(now + Duration::from_micros(self.ttl_remaining_us.saturating_sub(downtime_us)));

@@ -40,7 +40,7 @@ use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, parse_member_name, problem};
 use super::routes::{Routes, endpoint};
 
-use crate::handle::NodeHandle;
+use crate::handle::{LeaveOutcome, NodeHandle};
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
@@ -162,6 +162,7 @@ async fn forget(
 /// This node forwards the request to the member, where it has the same effect as `POST leave`.
 #[utoipa::path(post, path = "/members/{node}/leave", tag = "cluster", params(
     ("node" = String, Path, description = "The member's name"),
+    LeaveQuery,
 ), responses(
     (status = 200, description = "The member's status after it has left", body = StatusView),
     (status = 502, description = "The member is unknown, cannot be reached, or rejected the request", body = Problem),
@@ -169,12 +170,13 @@ async fn forget(
 async fn leave_member(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
+    QueryString(query): QueryString<LeaveQuery>,
 ) -> Result<Json<ExtendedStatus>, Failure> {
     let member = parse_member_name(&member)?;
     if member == *node.id() {
-        return leave(State(node)).await;
+        return leave(State(node), QueryString(query)).await;
     }
-    let left = peers::request_leave(&node, &member).await;
+    let left = peers::request_leave(&node, &member, query.force).await;
     left.map(Json).map_err(|error| {
         problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", error.to_string())
     })
@@ -288,12 +290,35 @@ async fn join(
     Ok((status, Json(JoiningView { found })))
 }
 
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct LeaveQuery {
+    /// Leave even if the node has keys that neither another member nor its disk has.
+    #[serde(default)]
+    #[param(required = false)]
+    force: bool,
+}
+
 /// Leaves the cluster gracefully.
 ///
 /// Responds when the node has left. A node that was started with `rumormill run` then exits.
-#[utoipa::path(post, path = "/leave", tag = "cluster", responses(
+#[utoipa::path(post, path = "/leave", tag = "cluster", params(LeaveQuery), responses(
     (status = 200, description = "The node's status after it has left", body = StatusView),
+    (status = 409, description = "The node stays, because it has keys that neither another member nor its disk has", body = Problem),
 ))]
-async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
-    Ok(Json(node.leave_and_report().await?))
+async fn leave(
+    State(node): State<NodeHandle>,
+    QueryString(query): QueryString<LeaveQuery>,
+) -> Result<Json<ExtendedStatus>, Failure> {
+    match node.leave_and_report(query.force).await? {
+        LeaveOutcome::Left(status) => Ok(Json(*status)),
+        LeaveOutcome::Stayed { unreplicated_keys } => {
+            let detail = format!(
+                "{} stays, because {unreplicated_keys} of its keys are neither on another member nor on its disk; connect it to a \
+                 member and retry, or lose those keys with `rumormill leave --force`",
+                node.id()
+            );
+            Err(problem(StatusCode::CONFLICT, "unreplicated-keys", "Keys would be lost", detail))
+        }
+    }
 }

@@ -86,7 +86,9 @@ async fn publish(
 ) -> Result<Response, Failure> {
     let registrant = CheckRegistrant { policy: &node.0.check_policy, requester: requester(&head) };
     let checks = registrant.parse_native_checks(body.id.as_ref().unwrap_or(&body.name), &body.checks)?;
-    let instance = Instance::from(body);
+    let persists_by_default = body.persist.is_none() && body.ttl_ms.is_none() && node.disk().is_ok();
+    let mut instance = Instance::from(body);
+    instance.persist |= persists_by_default;
     node.check_unreserved(&instance.id)?;
     if instance.persist && node.disk().is_err() {
         let detail =

@@ -78,6 +78,8 @@ fn malformed_export_writes_nothing_even_if_keys_may_be_skipped() {
     for (rest, error) in [
         (r#"{"key": "b", "flags": 0, "value": "plain text"}]"#, "not Base64"),
         (r#"{"flags": 0, "value": ""}]"#, "missing field `key`"),
+        (r#"{"key": "a", "value": "Mg=="}]"#, "entry 1 and entry 2 have different values"),
+        (r#"{"key": "b", "vlaue": "MQ=="}]"#, r#"no value, but the unknown field "vlaue""#),
         (r#"{"key": "b", "fla"#, "not valid JSON"),
     ] {
         fixture.write("kv.json", &format!("[{}, {rest}", entry("a", b"1")));
@@ -90,16 +92,14 @@ fn malformed_export_writes_nothing_even_if_keys_may_be_skipped() {
 fn files_that_consul_imports_are_accepted_with_warnings() {
     let fixture = Fixture::new("consul-export-lenient", "");
     let entries = json!([
-        { "Key": "a", "Value": "MQ==", "ModifyIndex": 7 },
+        { "Key": "a", "Value": "Ymx1ZQ==", "ModifyIndex": 7 },
         { "key": "a", "value": "Ymx1\nZR==", "flags": null },
-        { "key": "b", "vlaue": "MQ==" },
-        { "key": "c", "value": "true" },
+        { "key": "b" },
+        { "key": "c", "value": "true", "note": "" },
     ]);
     fixture.write("kv.json", &entries.to_string());
     let output = fixture.run("rumormill restore kv.json 2>&1");
-    for part in
-        ["more than once", "unknown field \"vlaue\"", "has no value", "decodes to binary", "3 keys written"]
-    {
+    for part in ["unknown field \"note\"", "has no value", "decodes to binary", "3 keys written"] {
         assert!(output.contains(part), "{output}");
     }
     assert_eq!(fixture.run("rumormill get a"), "blue\n");

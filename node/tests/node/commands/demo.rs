@@ -186,3 +186,16 @@ fn manual_demo_is_driven_by_stdin() {
     assert!(printed.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{printed}");
     assert!(!printed.contains("did not complete"), "{printed}");
 }
+
+#[test]
+fn empty_demo_refuses_a_cluster_that_dials_its_port() {
+    for processes in [&[][..], &["--processes"]] {
+        let listen = free_ports(2);
+        let (_demo, _out, lines) = start_demo(&[&["--nodes", "2", "--listen", &listen], processes].concat());
+        let demo_url = &rows(&lines)[0].1;
+        let real = super::Process::start("real", "127.0.0.1:0", &[]);
+        real.request(&["set", "db/host", "production"]);
+        super::fails(&["join", demo_url, "--url", &real.url], 1, &["another cluster"]);
+        super::fails(&["get", "db/host", "--url", demo_url], 3, &["does not exist"]);
+    }
+}

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 /// Returns `text` in the encodings and line ending styles that editors, spreadsheets and shells produce.
-fn encoding_variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
+fn encoding_variants(text: &str) -> [(&'static str, Vec<u8>); 6] {
     let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     [
         ("UTF-8", text.into()),
@@ -17,7 +17,6 @@ fn encoding_variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
         ("trailing blank lines", format!("{text}\n\n").into()),
         ("UTF-16LE", [b"\xFF\xFE", &wide(u16::to_le_bytes)[..]].concat()),
         ("UTF-16BE", [b"\xFE\xFF", &wide(u16::to_be_bytes)[..]].concat()),
-        ("UTF-16LE without BOM", wide(u16::to_le_bytes)),
     ]
 }
 
@@ -58,8 +57,11 @@ fn files_are_read_in_all_supported_encodings() {
         let path = save(&format!("{file}20261222-k3x"), sample.as_bytes()).display().to_string();
         succeeds(&[command, &[&path]].concat());
         let latin = [sample.as_bytes(), b"# gr\xFCn\n"].concat();
-        let path = save(file, &latin).display().to_string();
-        fails(&[command, &[&path]].concat(), 2, &["save the file as UTF-8", &path]);
+        let unmarked_utf_16 = sample.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [latin, unmarked_utf_16] {
+            let path = save(file, &bytes).display().to_string();
+            fails(&[command, &[&path]].concat(), 2, &["save the file as UTF-8", &path]);
+        }
     }
     assert_eq!(node.request(&["get", "grün"])["value"], "日本");
 }
@@ -100,15 +102,21 @@ fn dash_reads_from_stdin() {
     for (bytes, expected) in [
         (&b"blue\n"[..], "blue"),
         (b"two\r\nlines\r\n", "two\r\nlines"),
-        (b"", ""),
-        (b"a\0b\0", "ab"),
-        (b"a\0b", "a\0b"),
-        (b"\0\x01\x02\x03", "\0\x01\x02\x03"),
+        (b"\n", ""),
+        (b"\xFF\xFEa\0b\0", "ab"),
     ] {
         let set = run_with_stdin(&[&["set", "color", "-"][..], &url].concat(), bytes);
         assert!(set.status.success(), "{}", text(&set.stderr));
         assert_eq!(succeeds(&[&["get", "color", "--no-newline"][..], &url].concat()), expected);
     }
+    for bytes in [&b"a\0b"[..], b"\xFF\xFEA\0B", b"\xFF\xFE\0\0h\0\0\0"] {
+        let set = run_with_stdin(&[&["set", "color", "-"][..], &url].concat(), bytes);
+        assert_eq!(set.status.code(), Some(2), "{set:?}");
+        assert!(text(&set.stderr).contains("pass --bytes"), "{set:?}");
+    }
+    let set = run_with_stdin(&[&["set", "color", "-"][..], &url].concat(), b"");
+    assert_eq!(set.status.code(), Some(2), "{set:?}");
+    assert_eq!(node.request(&["get", "color"])["value"], "ab");
     let set = run_with_stdin(&[&["set", "n", "-", "--value-json"][..], &url].concat(), b"[1,\n2]\n");
     assert!(set.status.success(), "{set:?}");
     assert!(node.request(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");

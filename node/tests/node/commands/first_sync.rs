@@ -1,7 +1,7 @@
 //! Nodes that are still syncing, or that cannot finish: readiness, the gate, backup and restore.
 
 use super::operations::code;
-use super::{Process, fails, home, output, rumormill, succeeds, text, until};
+use super::{Process, fails, home, rumormill, succeeds, until};
 #[cfg(unix)]
 use super::{signal, terminate};
 use crate::support::{self, Response, check_problem, metric, request};
@@ -233,16 +233,12 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
 }
 
 #[test]
-fn revocations_are_exported_on_request_and_restored_by_an_admin() {
+fn revocations_are_exported_and_restored_by_an_admin() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
     let revoked = token(Role::Write);
     old.request(&["set", "k", "v"]);
     old.request(&["revoke", &revoked]);
-    let plain = output(&["backup", "--url", &old.url]);
-    assert_eq!(text(&plain.stdout), "{\"key\":\"k\",\"kind\":\"register\",\"value\":\"v\"}\n");
-    assert!(plain.status.success(), "{plain:?}");
-    assert!(text(&plain.stderr).contains("--revocations"), "{plain:?}");
-    let backup = write_file("revocations", &succeeds(&["backup", "--revocations", "--url", &old.url]));
+    let backup = write_file("revocations", &succeeds(&["backup", "--url", &old.url]));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);
     fails(

@@ -144,7 +144,15 @@ fn discard_reaches_an_offline_node_and_keeps_its_copy_revocations_and_purges() {
         |flags: &[&str]| Process::start_with_data("c", "127.0.0.1:0", &rebuild.directory.join("c"), flags);
     let old = start(&["--adopt-data", "--join", &rebuilt.url]);
     wait_for_held_nodes(rebuilt, &[]);
-    assert_eq!(run(&old, "backup"), run(rebuilt, "backup"));
+    // Each node derives the expiry time of a revocation from its own clock.
+    let without_expiry = |node| -> Vec<String> {
+        run(node, "backup")
+            .lines()
+            .filter_map(|line| line.split(",\"expires_us").next())
+            .map(str::to_owned)
+            .collect()
+    };
+    assert_eq!(without_expiry(&old), without_expiry(rebuilt));
     assert_eq!(get(rebuilt, "orders").as_deref(), Some("100"));
     assert_eq!(get(rebuilt, "retired"), None);
     until("the revocation", || {

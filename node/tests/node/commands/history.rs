@@ -10,11 +10,11 @@ fn prefix_rollback_shows_its_changes_and_needs_confirmation() {
     node.run("rumormill set app/kept 2; rumormill del app/gone; rumormill set app/new 1");
     let rollback = format!("rumormill rollback --prefix app/ --to {time}");
     let plan = "\
-KEY       ACTION                    VALUE
+KEY       ACTION                    VALUE  REPLACES
 app/gone  restore                   \"1\"
 app/hits  cannot restore (counter)
-app/kept  overwrite                 \"1\"
-app/new   delete
+app/kept  overwrite                 \"1\"    \"2\"
+app/new   delete                           \"1\"
 ";
     assert_eq!(
         node.run(&format!("{rollback} --dry-run")),
@@ -190,4 +190,16 @@ fn impossible_prefix_fails_a_rollback_and_a_purge() {
         node.fails(&format!("rumormill {command}"), 2, part);
     }
     assert!(node.run("rumormill history --prefix /app/ 2>&1 >/dev/null").contains("did you mean 'app/'"));
+}
+
+#[test]
+fn preview_of_a_rollback_shows_the_real_value_even_if_it_has_a_ttl() {
+    let fixture = Fixture::new("rollback-preview", "");
+    fixture.run("rumormill set limit 100; rumormill set limit 500 --ttl 1h");
+    let preview = fixture.run("rumormill rollback limit --dry-run");
+    assert!(preview.contains("REPLACES"), "{preview}");
+    assert!(preview.contains(r#""500" (has a TTL"#), "{preview}");
+    let replaced = &fixture.node.request(&["rollback", "limit", "--dry-run"])["changes"][0]["replaced"];
+    assert_eq!(replaced["value"], "500");
+    assert_eq!(replaced["has_ttl"], true);
 }

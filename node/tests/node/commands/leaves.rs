@@ -320,14 +320,14 @@ fn leaf_on_all_addresses_enforces_its_local_tokens() {
 }
 
 #[test]
-fn commands_warn_if_they_narrow_a_grant_or_convert_a_member() {
+fn set_warns_if_it_narrows_a_grant() {
     let hub = Hub::start("narrowed");
     let member = hub.0.peer("leaves-converted", "");
     member.run("rumormill leave");
     hub.0.node.holds("leaves-converted", "left");
     let grant = "--prefix shop/ --service shop --hub $RUMORMILL_URL";
     for (command, warning) in [
-        (format!("add leaves-converted {grant}").as_str(), Some("has been a member")),
+        (format!("add leaves-converted {grant}").as_str(), None),
         (&format!("add till {grant}"), None),
         ("set till --prefix sho --service SHOP --service cart", None),
         ("set till --prefix shop/", Some("loses keys under 'sho'")),

@@ -90,7 +90,7 @@ fn accept_loss_and_a_forced_restore_end_the_wait_across_restarts() {
 }
 
 #[test]
-fn node_that_does_not_require_its_seed_keeps_a_larger_backup_and_warns_of_an_import() {
+fn node_that_does_not_require_its_seed_warns_of_a_backup_and_of_an_import() {
     let (mut fixture, peer_address) = start_before_its_peer("lone-seeded", "require_seed: false");
     wait_until_ready(&fixture);
     let import = "rumormill restore defaults.jsonl --import 2>&1";
@@ -101,23 +101,11 @@ fn node_that_does_not_require_its_seed_keeps_a_larger_backup_and_warns_of_an_imp
     // A restart does not turn the node's own writes into a cluster's data.
     fixture.restart_node();
     wait_until_ready(&fixture);
-    let larger = format!("{DEFAULTS}{}", DEFAULTS.replace("mode", "other"));
-    let backup = "rumormill backup --output all.jsonl";
-    for (previous, reason) in
-        [(larger.as_str(), "has 2 keys instead of 1"), ("unknown", "cannot be compared")]
-    {
-        fixture.write("all.jsonl", previous);
-        fixture.fails(backup, 1, reason);
-        assert_eq!(fixture.read("all.jsonl"), previous);
-    }
-    fixture.run(&format!("{backup} --force; {backup}"));
-    assert_eq!(fixture.read("all.jsonl").lines().count(), 1);
+    assert!(fixture.run("rumormill backup 2>&1").contains("has not met its cluster"));
 
     let _peer = Process::start("peer", &peer_address, &["--join", &fixture.node.url]);
     fixture.node.holds("peer", "alive");
     assert_eq!(fixture.run(import), "0 keys written; 1 existing key kept; 0 expired\n");
-    fixture.write("all.jsonl", &larger);
-    fixture.run(backup);
 }
 
 #[test]

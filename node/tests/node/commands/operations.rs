@@ -350,8 +350,9 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
 fn values_may_start_with_hyphen_and_exit_codes_identify_errors() {
     let node = Process::start("scripted", "127.0.0.1:0", &[]);
     let url = ["--url", node.url.as_str()];
-    for value in ["-5", "-x y", "--dark"] {
-        let printed = succeeds(&[&["set"][..], &url, &["temperature", value]].concat());
+    for arguments in [&["-5"][..], &["--", "-x y"], &["--", "--dark"]] {
+        let value = arguments[arguments.len() - 1];
+        let printed = succeeds(&[&["set"][..], &url, &["temperature"], arguments].concat());
         assert_eq!(printed, format!("temperature = {value}\n"));
     }
     fails(&[&["get", "missing"][..], &url].concat(), 3, &["'missing' does not exist"]);

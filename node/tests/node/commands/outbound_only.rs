@@ -153,14 +153,18 @@ fn node_without_data_serves_no_keys_until_it_has_reached_a_hub() {
 }
 
 #[test]
-fn node_that_requires_no_seed_accepts_writes_and_reports_them_when_it_leaves() {
+fn node_with_the_only_copy_of_a_key_stays_unless_its_leave_is_forced() {
     let mut command = rumormill(&[]);
     command.env("RUMORMILL_REQUIRE_SEED", "false");
     let arguments = ["--outbound-only", "--join", &format!("http://{}", free_ports(1))];
     let edge = Process::start_by(command, "edge", "127.0.0.1:0", &arguments);
     edge.request(&["set", "colour", "blue"]);
 
-    let output = rumormill(&["leave", "--json", "--url", &edge.url]).output().expect("run the command");
+    fails(&["leave", "--url", &edge.url], 1, &["edge stays", "1 of its keys", "leave --force"]);
+    edge.request(&["set", "colour", "green"]);
+
+    let output =
+        rumormill(&["leave", "--force", "--json", "--url", &edge.url]).output().expect("run the command");
     assert!(output.status.success(), "{output:?}");
     let status: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(status["unreplicated_keys"], 1);

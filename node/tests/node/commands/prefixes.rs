@@ -29,14 +29,12 @@ fn keys_and_watch_warn_about_an_impossible_prefix() {
 }
 
 #[test]
-fn template_warns_once_about_each_impossible_prefix_and_key() {
+fn template_fails_for_an_impossible_prefix_or_key() {
     let fixture = Fixture::new("prefix-templates", "");
-    fixture.write("t", "{{ keys('/app/') | length }} {{ key('/a') | default(1) }} {{ keys('') | length }}");
-    assert_eq!(fixture.run("rumormill render t - 2>log"), "0 1 0");
-    let log = fixture.read("log");
-    assert_eq!(log.matches(CORRECTION).count(), 1, "{log}");
-    assert_eq!(log.matches("the key '/a' cannot exist").count(), 1, "{log}");
-    assert_eq!(log.matches("no key can start").count(), 1, "{log}");
+    for (call, error) in [("keys('/app/')", CORRECTION), ("key('/a')", "the key '/a' cannot exist")] {
+        fixture.write("t", &format!("{{{{ {call} | default(1) }}}}"));
+        fixture.fails("rumormill render t -", 2, error);
+    }
 }
 
 #[test]
@@ -60,6 +58,9 @@ fn wildcard_that_matches_nothing_gets_one_hint_everywhere() {
     ] {
         assert_eq!(hint_count(command), 1, "{command}");
     }
+    fixture.write("out", "kept");
+    fixture.fails("rumormill render t out --once", 2, HINT);
+    assert_eq!(fixture.read("out"), "kept");
     let watch = fixture.spawn("exec rumormill watch 'app/*'");
     fixture.wait_for_text("log", HINT);
     drop(watch);

@@ -104,7 +104,7 @@ fn key_that_cannot_be_stored_fails_alone_and_prevents_pruning() {
 fn output_is_private_and_replaces_only_with_a_complete_backup() {
     let mut fixture = Fixture::new("backup-output", "");
     fixture.run(
-        "rumormill set color blue; mkdir out; echo old > out/all; chmod 644 out/all; ln -s out/all link",
+        "rumormill set color blue; mkdir out; rumormill backup > out/all; rumormill set color red; chmod 644 out/all; ln -s out/all link",
     );
     assert_eq!(fixture.run("rumormill backup --output link 2>&1"), "backed up 1 key\n");
     assert!(fixture.run("ls -l out/all").starts_with("-rw-------"));
@@ -188,4 +188,65 @@ fn restore_refuses_an_endless_file_and_accepts_any_split_of_a_character() {
             fixture.run("rumormill restore large.jsonl --dry-run").starts_with("5 keys would be written")
         );
     }
+}
+
+#[test]
+fn backup_keeps_a_file_with_over_twice_as_many_permanent_keys() {
+    let fixture = Fixture::new("backup-mass-loss", "");
+    let backup = "rumormill backup --output all.jsonl";
+    fixture.run(&format!(
+        "for key in a b c d; do rumormill set $key 1; rumormill set ttl/$key 1 --ttl 1h; done; {backup}"
+    ));
+    fixture.run("cp all.jsonl four.jsonl; rumormill del a; rumormill del b; rumormill del c");
+    fixture.fails(backup, 1, "it has 4 keys without a TTL, and the node has 1");
+    assert_eq!(fixture.read("all.jsonl"), fixture.read("four.jsonl"));
+
+    // Neither half of the keys nor those with a TTL are a mass loss.
+    fixture.run(&format!("rumormill set a 1; rumormill del --prefix ttl/ --yes; {backup}"));
+    assert_eq!(fixture.read("all.jsonl").lines().count(), 2);
+
+    fixture.fails(&format!("{backup} a"), 1, "its key 'd' is outside the prefix");
+    let scoped = format!("{backup} --token \"$(rumormill token --prefix d)\"");
+    fixture.fails(&scoped, 1, "its key 'a' is outside the prefix or the token's scope");
+
+    fixture.write("all.jsonl", "notes");
+    fixture.fails(backup, 1, "not a readable backup");
+    assert_eq!(fixture.read("all.jsonl"), "notes");
+    fixture.run(&format!("{backup} --force"));
+    assert_eq!(fixture.read("all.jsonl").lines().count(), 2);
+}
+
+#[test]
+fn full_backup_has_the_revocations_or_says_why_not() {
+    let fixture = Fixture::new("backup-revocations", "");
+    fixture.run("rumormill set app/a 1; rumormill revoke $(rumormill token)");
+    let has_revocation =
+        |flags: &str| fixture.run(&format!("rumormill backup {flags} 2>log")).contains("rumormill:revoked:");
+    assert!(has_revocation(""));
+    assert!(has_revocation("--token $(rumormill token --role read)"));
+    assert!(!has_revocation("app/"));
+    assert!(has_revocation("app/ --revocations"));
+    assert!(!has_revocation("--token $(rumormill token --prefix app/)"));
+    assert!(fixture.read("log").contains("cannot read token revocations"));
+}
+
+#[test]
+fn restore_writes_nothing_if_two_lines_contradict_each_other() {
+    let fixture = Fixture::new("restore-contradiction", "");
+    let line =
+        |key: &str, kind: &str, value: &str| format!(r#"{{"key":"{key}","kind":"{kind}","value":{value}}}"#);
+    let lines =
+        [line("a", "register", r#"{"x":1}"#), line("s", "set", "[1]"), line("s", "set", "[2]")].join("\n");
+    fixture.write("file", &format!("{lines}\n{}", line("a", "register", "2")));
+    for flag in ["", "--overwrite"] {
+        fixture.fails(
+            &format!("rumormill restore file {flag}"),
+            2,
+            "line 1 and line 4 have different values of 'a'",
+        );
+    }
+    assert_eq!(fixture.run("rumormill backup"), "");
+
+    fixture.write("file", &format!("{lines}\n{}", line("a", "register", r#"{ "x": 1 }"#)));
+    assert_eq!(fixture.run("rumormill restore file > /dev/null; rumormill get s"), "[1,2]\n");
 }

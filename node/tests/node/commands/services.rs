@@ -182,3 +182,13 @@ fn service_list_ignores_the_case_of_names() {
     let listed = node.request(&["service", "list", "SHOP"]);
     assert_eq!(listed["services"].as_array().map(Vec::len), Some(2), "{listed}");
 }
+
+#[test]
+#[cfg(unix)]
+fn instance_without_a_ttl_survives_a_restart_by_default() {
+    let mut fixture = Fixture::new("saved-by-default", "data_dir: data");
+    fixture.run("rumormill service add saved; rumormill service add asked --ttl 1h --persist");
+    fixture.run("rumormill service add timed --ttl 1h; rumormill service add unsaved --no-persist");
+    fixture.restart_node();
+    assert_eq!(fixture.run("rumormill service list | tail -n +2 | cut -d ' ' -f 1"), "asked\nsaved\n");
+}

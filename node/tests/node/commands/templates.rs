@@ -91,19 +91,21 @@ fn calculation_that_rounds_a_number_is_explicit_or_causes_a_warning() {
     fixture.run("rumormill set big 18446744073709551616 --value-json");
     fixture.run("rumormill set odd 9007199254740993.5 --value-json; rumormill set huge 1e45 --value-json");
     fixture.fails("echo '{{ key(\"huge\") | int }}' | rumormill render - -", 2, "128 bits");
-    for (template, text, has_warning) in [
-        ("{{ key('big') + 1 }} {{ key('half') * 3 }}", "18446744073709551617 1.5", false),
+    for (template, text) in [
+        ("{{ key('big') + 1 }} {{ key('half') * 3 }}", "18446744073709551617 1.5"),
         (
             "{{ key('pi') | float > 4 }} {{ key('pi') | round(2) }} {{ key('pi') }}",
             "false 3.14 3.14159265358979323846",
-            false,
         ),
-        ("{{ key('odd') | int }} {{ key('big') | int }}", "9007199254740993 18446744073709551616", false),
-        ("{{ key('pi') > 4 }} {{ key('pi') > 3 }}", "false true", true),
-        ("{{ key('pi') * 2 }}", "6.283185307179586", true),
+        ("{{ key('odd') | int }} {{ key('big') | int }}", "9007199254740993 18446744073709551616"),
+        ("{{ '12345678901234567890.12' | int }} {{ '-2.5' | int }}", "12345678901234567890 -2"),
+        ("{{ key('pi') | float > 3 }} {{ (key('pi') | float) * 2 }}", "true 6.283185307179586"),
     ] {
         assert_eq!(render(&fixture, template), text);
-        assert_eq!(fixture.read("log").contains("| float"), has_warning, "{template}");
+    }
+    for template in ["{{ key('pi') > 4 }} {{ key('pi') > 3 }}", "{{ key('pi') * 2 }}"] {
+        fixture.write("t", template);
+        fixture.fails("rumormill render t -", 2, "add `| float`");
     }
 }
 
@@ -191,7 +193,7 @@ fn quiet_period_combines_writes_and_its_maximum_limits_the_delay() {
 }
 
 #[test]
-fn bool_parses_the_usual_words_and_warns_of_other_text() {
+fn bool_parses_the_usual_words_and_rejects_other_text() {
     let fixture = Fixture::new("template-bool", "");
     // The first command may log that it waits for the node.
     render(&fixture, "{{ key('n') | default(0) }}");
@@ -209,7 +211,7 @@ fn bool_parses_the_usual_words_and_warns_of_other_text() {
     for word in ["true", "Yes", "on", "1"] {
         check(template, word, "true", "");
     }
-    check(template, "disabled", "true", "treats it as true");
+    fixture.fails("FLAG=disabled rumormill render t -", 2, "`bool` received text other than");
     check("{{ [0, 2, [], none, key('no')] | map('bool') | list }}", "", "[false,true,false,false,false]", "");
     check("{{ 'on' if env('FLAG') else 'off' }}", "false", "on", "fromjson");
 }

@@ -57,14 +57,43 @@ fn set_reads_a_file() {
 }
 
 #[test]
-fn set_stores_an_at_sign_as_text_and_warns_if_the_file_exists() {
-    let fixture = Fixture::new("set-at", "");
+fn set_refuses_a_misspelt_option_and_the_name_of_a_file_unless_they_follow_two_hyphens() {
+    let fixture = Fixture::new("set-mistakes", "");
     fixture.write("new.json", "{}");
-    for (value, has_warning) in [("@new.json", true), ("@alice", false), ("@.", false), ("new.json", false)] {
+    for (value, advice) in [("--fiel=new.json", "put --"), ("-Xmx1g", "put --"), ("@new.json", "--file")] {
         for flag in ["", "--bytes"] {
-            let stderr = fixture.run(&format!("rumormill set cfg {value} {flag} 2>&1 >/dev/null"));
-            assert_eq!(stderr.contains("--file"), has_warning, "{value} {flag}: {stderr}");
+            fixture.run("rumormill set cfg kept");
+            fixture.fails(&format!("rumormill set cfg {value} {flag}"), 2, advice);
+            assert_eq!(fixture.run("rumormill get cfg"), "kept\n");
+            fixture.run(&format!("rumormill set cfg {flag} -- {value}"));
             assert_eq!(fixture.run("rumormill get cfg --raw"), value);
         }
+    }
+    for value in ["-5", "-.5", "-----BEGIN KEY-----", "--- a", "@alice", "@.", "new.json"] {
+        assert_eq!(fixture.run(&format!("rumormill set cfg '{value}' 2>&1")), format!("cfg = {value}\n"));
+    }
+}
+
+#[test]
+fn set_prints_only_the_size_of_a_file() {
+    let fixture = Fixture::new("set-secret", "");
+    fixture.write("secret", "1234567\n");
+    for source in ["--file secret", "- < secret", "--file secret --value-json"] {
+        assert_eq!(fixture.run(&format!("rumormill set pin {source} 2>&1")), "pin = 7 bytes\n");
+        let printed = fixture.run(&format!("rumormill set pin {source} --json"));
+        let entry: serde_json::Value = serde_json::from_str(&printed).expect("JSON");
+        assert_eq!(entry["size_bytes"], 7);
+        assert_eq!(entry.get("value"), None);
+    }
+}
+
+#[test]
+fn new_files_with_secrets_are_for_their_owner() {
+    let fixture = Fixture::new("private-output", "");
+    fixture.write("t", "{{ 1 }}");
+    for command in ["backup >", "token >", "token --json >", "keygen --print >", "render --once t"] {
+        let mode =
+            fixture.run(&format!("umask 022; rm -f file; rumormill {command} file; ls -l file | cut -c -10"));
+        assert_eq!(mode, "-rw-------\n", "{command}");
     }
 }

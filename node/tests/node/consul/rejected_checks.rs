@@ -46,18 +46,18 @@ async fn instance_is_critical_until_the_check_is_corrected_or_removed() {
 }
 
 #[tokio::test]
-async fn instance_keeps_its_health_without_check_networks_also_after_a_restart() {
+async fn instance_is_critical_without_check_networks_also_after_a_restart() {
     let directory = data_directory("rejected-check");
     let agent = Agent::start(node("a").data_dir(&directory)).await;
     agent.register(json!({ "Name": "web" })).await;
     reject(&agent, "check", udp_check()).await;
     agent.node.shutdown().await;
     let agent = Agent::start(node("a").data_dir(&directory)).await;
-    assert_eq!(health(&agent).await, "passing");
+    assert_eq!(health(&agent).await, "critical");
     let url = agent.node.url();
     let status = tokio::task::spawn_blocking(move || {
         rumormill_testkit::testing::succeeds(&["status", "--insecure", "--url", &url])
     });
     let status = status.await.expect("the command succeeds");
-    assert!(status.contains("incident  [warning] a check of web on a was rejected"), "{status}");
+    assert!(status.contains("incident  [critical] web is down"), "{status}");
 }

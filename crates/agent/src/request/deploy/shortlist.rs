@@ -74,9 +74,7 @@ impl Deployment {
             );
         }
         if inventory.has_only_leaves(key) {
-            return format!(
-                "all of them are leaves; {NO_CANARIES}, and the field `max_failures` limits the damage"
-            );
+            return format!("all of them are leaves; {NO_CANARIES}");
         }
         if !inventory.has_good_bundle(key) {
             return format!(

@@ -23,7 +23,7 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
     compare("soak_ms", |bundle| format_time(bundle.fields.soak_ms));
     compare("warm_up_ms", |bundle| format_time(bundle.fields.warm_up_ms));
     // Two default spreads differ only because other options do.
-    if !has_default_spread(deployed) || !has_default_spread(requested) {
+    if !deployed.has_default_spread() || !requested.has_default_spread() {
         compare("spread_ms", |bundle| format_time(bundle.fields.spread_ms));
     }
     compare("unchecked", |bundle| format_switch(bundle.fields.unchecked));
@@ -78,17 +78,6 @@ pub(super) fn exempt_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<
     ))
 }
 
-pub(super) fn dropped_limit(deployed: Option<&Bundle>, requested: &Bundle) -> Option<String> {
-    let options = &deployed?.options;
-    // A rollback removes only `max_failures`.
-    let had_limit = options.max_failures.is_some() || options.admission_spread_ms.is_some();
-    let is_dropped = had_limit && requested.options.max_failures.is_none() && !requested.fields.force;
-    is_dropped.then(|| {
-        "the previous deployment had a limit on failures, but this one has none; pass the field `max_failures` to keep one"
-            .to_owned()
-    })
-}
-
 pub(super) fn withdrawn_files(key: &Key, bundle: &Bundle, agent: &Agent, now: Instant) -> Option<String> {
     let is_withdrawn = agent.is_withdrawn(key, &bundle.fields.digest, now);
     is_withdrawn
@@ -123,11 +112,6 @@ pub(super) fn format_nodes(nodes: &[NodeId]) -> String {
         names.push(format!("and {} more", nodes.len() - NODES_SHOWN_MAX));
     }
     names.join(", ")
-}
-
-fn has_default_spread(bundle: &Bundle) -> bool {
-    let fields = &bundle.fields;
-    fields.spread_ms == bundle.options.default_spread_ms(fields.warm_up_ms, fields.soak_ms)
 }
 
 fn format_time(ms: u64) -> String {

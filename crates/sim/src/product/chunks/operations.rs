@@ -192,6 +192,7 @@ impl Operator {
         body.soak_ms = Some(100);
         let is_dry_run = body.dry_run;
         let chunked = manifest.map(|manifest| self.directories[&manifest].archive());
+        body.no_failure_limit = body.max_failures.is_none();
         let request = Deploy { key: BUNDLE.into(), body, digest, chunked, token: None };
         self.cluster.submit(node, request, None, move |cluster, response| {
             let Ok(start) = response else { return };

@@ -88,6 +88,7 @@ pub(crate) fn start_deployment(
     body.no_canaries = true;
     body.soak_ms.get_or_insert(1_000);
     body.archive = serde_json::to_string(files).expect("the files encode");
+    body.no_failure_limit = body.max_failures.is_none();
     let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), chunked: None, token: None };
     let start = cluster.request(0, request).expect("the hub runs").expect("the bundle is valid");
     let version = start.version.clone();

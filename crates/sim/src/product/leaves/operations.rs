@@ -192,6 +192,7 @@ impl Operator {
         body.service = SITE.into();
         body.create = true;
         body.archive = serde_json::to_string(files).expect("the files encode");
+        body.no_failure_limit = body.max_failures.is_none();
         let request = Deploy { key: BUNDLE.into(), body, digest: digest.clone(), chunked: None, token: None };
         self.cluster.submit(node, request, None, |cluster, response| {
             if let Ok(start) = response {

@@ -215,6 +215,7 @@ impl Operator {
         let token = self.valid_token(node);
         let token_name = token.as_ref().map(TokenId::to_string);
         let is_dry_run = body.dry_run;
+        body.no_failure_limit = body.max_failures.is_none();
         let request = Deploy { key: BUNDLE.into(), body, digest: digest.clone(), chunked: None, token };
         self.cluster.submit(node, request, token_name.as_deref(), move |cluster, response| {
             if let Ok(start) = response

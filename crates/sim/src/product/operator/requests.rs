@@ -111,8 +111,13 @@ impl Operator {
     }
 
     fn leave(&mut self, node: usize) {
-        assert_eq!(self.cluster.request(node, Leave { limit: Duration::from_secs(5) }), Some(Ok(())));
-        assert!(!self.cluster.accepts_requests(node), "n{node} accepts writes after a leave");
+        let is_forced = self.value_count.is_multiple_of(2);
+        assert_eq!(
+            self.cluster.request(node, Leave { limit: Duration::from_secs(5), is_forced }),
+            Some(Ok(()))
+        );
+        let may_stay = !is_forced && self.cluster.agent(node).engine().unreplicated_keys() > 0;
+        assert!(may_stay || !self.cluster.accepts_requests(node), "n{node} accepts writes after a leave");
     }
 
     fn forget(&mut self, node: usize) -> bool {

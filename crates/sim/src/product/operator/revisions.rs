@@ -105,7 +105,6 @@ impl Operator {
         let Some(target) = preview.to else { return assert_eq!(after, before) };
         let after = after.expect("the rollback writes a bundle");
         assert_eq!(Some(after.version), target.version);
-        assert_eq!(after.options.max_failures, None, "a rollback must not be halted");
         if is_step && let Some(before) = before {
             self.count("bundle: step back");
             let (position, _) = self.bundle_writes().last().expect("the rollback is a write");

@@ -1,6 +1,6 @@
 //! D7: the number of machines that a bad bundle reaches does not grow with the fleet. Also the time that a good one takes.
 
-use crate::product::cluster::{Cluster, Stop};
+use crate::product::cluster::{Cluster, Release, Stop};
 use crate::product::fleet::{Kind, Layout, confirmed_count, start_deployment, start_fleet};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key};
@@ -258,5 +258,40 @@ fn rollback_skips_a_limited_bundle_until_a_machine_has_passed_it() {
             Some(target),
             "{flaw:?} after {seconds} s"
         );
+    }
+}
+
+#[test]
+fn rollback_keeps_the_limit_for_the_machines_that_have_not_passed_the_version() {
+    for kind in [Kind::Member, Kind::Leaf] {
+        let mut cluster = fleet(&[kind], MACHINES, 0);
+        let late: Vec<usize> = cluster.sites.keys().copied().skip(1).collect();
+        for node in &late {
+            cluster.stop(*node, Stop::Kill);
+        }
+        cluster.run(Duration::from_secs(120));
+        let mut files = Files::default();
+        files.flaws_by_node.extend(late.iter().map(|node| (*node, Flaw::Unhealthy)));
+        let mut body = DeployRequest::default();
+        body.max_failures = Some(1);
+        start_deployment(&mut cluster, "second", &files, body);
+        run_until_confirmed(&mut cluster, 1, 60);
+        deploy(&mut cluster, "third", None);
+        run_until_confirmed(&mut cluster, 1, 60);
+
+        let response =
+            cluster.request(0, RollBackBundle { key: BUNDLE.into(), request: BundleRollback::default() });
+        assert!(response.expect("the hub runs").expect("the history is complete").is_unfinished);
+        cluster.run(Duration::from_secs(5));
+        let first_site = cluster.sites.values().next().expect("the fleet has machines");
+        assert_eq!(first_site.linked().expect("it has files").bundle.fields.revision, "second", "{kind:?}");
+        run_until_confirmed(&mut cluster, 1, 60);
+        for node in &late {
+            cluster.start(*node, Release::Current);
+        }
+        cluster.run(Duration::from_secs(300));
+        assert!(view(&cluster).halt.is_some(), "{kind:?}");
+        // The first machine's pass has added four places to each of the two pools.
+        assert!(reached_count(&cluster) <= 10, "{kind:?}: {}", reached_count(&cluster));
     }
 }

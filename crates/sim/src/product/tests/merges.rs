@@ -2,6 +2,7 @@
 
 use crate::product::cluster::{Cluster, Options, Release, RestoreRun, Stop};
 use crate::product::support::{address, key, node_id, text};
+use rumormill_agent::request::AcceptDataLoss;
 use rumormill_core::{Duration, Engine, EngineConfig};
 
 fn machines(count: usize, seed: u64) -> Cluster {
@@ -152,6 +153,27 @@ fn retired_seed_does_not_disable_the_protection() {
     run(&mut cluster, 3);
     join(&mut cluster, 3, 1, false);
     assert_separate(&cluster);
+}
+
+#[test]
+fn accepted_loss_protects_a_cluster_from_all_but_its_missing_seed() {
+    let mut cluster = two_clusters(0);
+    cluster.stop(0, Stop::Wipe);
+    cluster.stop(1, Stop::Wipe);
+    start(&mut cluster, 0, &[0, 1, 5]);
+    start(&mut cluster, 1, &[0, 1, 5]);
+    run(&mut cluster, 2);
+    assert!(matches!(cluster.request(0, AcceptDataLoss), Some(Ok(true))));
+    write(&mut cluster, 0, "a");
+    run(&mut cluster, 10);
+    join(&mut cluster, 2, 0, false);
+    join(&mut cluster, 3, 1, false);
+    assert_separate(&cluster);
+
+    start(&mut cluster, 5, &[]);
+    write(&mut cluster, 5, "c");
+    run(&mut cluster, 60);
+    assert_keys(&cluster, &[0, 1, 5], &["a", "c"]);
 }
 
 #[test]

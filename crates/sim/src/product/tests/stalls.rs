@@ -152,10 +152,7 @@ fn rollback_refuses_a_target_that_was_stopped_when_it_was_replaced() {
         start_deployment(&mut cluster, "third", &files, body);
         cluster.run(Duration::from_secs(20));
         let error = preview_rollback(&mut cluster).expect_err("the second bundle was stopped");
-        assert!(
-            error.contains("halted or stalled, and a rollback would give its revision second"),
-            "{error}"
-        );
+        assert!(error.contains("halted or stalled, so its revision second"), "{error}");
         assert!(error.contains("--to"), "{error}");
     }
 }

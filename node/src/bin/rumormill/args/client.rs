@@ -56,28 +56,7 @@ pub(crate) enum ClientCommand {
         after_help = "Alias: put\n\nExamples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
                       rumormill set app/banner sale --ttl 2h\n  rumormill set motd --file motd.txt\n  rumormill set app/logo - --bytes < logo.png"
     )]
-    Set {
-        /// Key to write
-        #[arg(value_parser = parse_key)]
-        key: String,
-        /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin
-        #[arg(allow_hyphen_values = true, required_unless_present = "file")]
-        value: Option<String>,
-        /// Read the value from this file. One trailing line ending is removed, unless --bytes is given
-        #[arg(long, conflicts_with = "value")]
-        file: Option<PathBuf>,
-        /// Parse the value as JSON
-        #[arg(long)]
-        value_json: bool,
-        /// Store the exact bytes as a binary value, which `get --raw` returns
-        #[arg(long, conflicts_with = "value_json")]
-        bytes: bool,
-        /// Expire the key after this time, such as 30s, unless it is set again
-        #[arg(long = "ttl", visible_alias = "ttl-ms", value_name = "TIME", value_parser = duration::milliseconds)]
-        ttl_ms: Option<u64>,
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    Set(SetArgs),
     /// Delete a key, or all keys with a prefix. A concurrent write on another node survives the delete
     #[command(visible_aliases = ["delete", "rm"], after_help = "Aliases: delete, rm\n\nExamples:\n  rumormill del app/mode\n  rumormill del --prefix app/ --yes")]
     Del {
@@ -159,7 +138,13 @@ pub(crate) enum ClientCommand {
     Report(TargetNode),
     /// Make a node leave its cluster gracefully, and exit
     #[command(after_help = "Examples:\n  rumormill leave --url http://10.0.0.2:7700")]
-    Leave(TargetNode),
+    Leave {
+        /// Leave even if the node has keys that neither another member nor its disk has
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        target: TargetNode,
+    },
     /// Make a node join the cluster of another node
     #[command(
         after_help = "Examples:\n  rumormill join http://10.0.0.2:7700\n  rumormill join http://10.0.0.2:7700 --merge"
@@ -173,6 +158,31 @@ pub(crate) enum ClientCommand {
         #[command(flatten)]
         target: TargetNode,
     },
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct SetArgs {
+    /// Key to write
+    #[arg(value_parser = parse_key)]
+    pub(crate) key: String,
+    /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin. A value that looks like an
+    /// option must follow `--`
+    #[arg(allow_hyphen_values = true, required_unless_present = "file")]
+    pub(crate) value: Option<String>,
+    /// Read the value from this file. One trailing line ending is removed, unless --bytes is given
+    #[arg(long, conflicts_with = "value")]
+    pub(crate) file: Option<PathBuf>,
+    /// Parse the value as JSON
+    #[arg(long)]
+    pub(crate) value_json: bool,
+    /// Store the exact bytes as a binary value, which `get --raw` returns
+    #[arg(long, conflicts_with = "value_json")]
+    pub(crate) bytes: bool,
+    /// Expire the key after this time, such as 30s, unless it is set again
+    #[arg(long = "ttl", visible_alias = "ttl-ms", value_name = "TIME", value_parser = duration::milliseconds)]
+    pub(crate) ttl_ms: Option<u64>,
+    #[command(flatten)]
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -225,22 +235,22 @@ pub(crate) struct ForgetArgs {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(
-    after_help = "Examples:\n  rumormill backup --revocations --output all.jsonl\n  rumormill backup app/ --output app.jsonl"
+    after_help = "Examples:\n  rumormill backup --output all.jsonl\n  rumormill backup app/ --output app.jsonl"
 )]
 pub(crate) struct BackupArgs {
     /// Include only keys with this prefix
     #[arg(default_value = "")]
     pub(crate) prefix: Prefix,
-    /// Write to this file, which only its owner can read. An existing file is replaced only after success, and never by a
-    /// backup without keys [default: stdout]
+    /// Write to this file, which only its owner can read. An existing file is replaced only after success, and not if it
+    /// has over twice as many keys without a TTL [default: stdout]
     #[arg(short, long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) output: Option<PathBuf>,
-    /// Also export the token revocations. Restoring them requires the admin role
+    /// Include the token revocations in the backup of a prefix too. Restoring them requires the admin role
     #[arg(id = "revocations", long = "revocations")]
     pub(crate) include_revocations: bool,
-    /// Export the keys even if the node is missing data or has not met its cluster
-    #[arg(id = "force", long = "force")]
-    pub(crate) allow_incomplete_store: bool,
+    /// Export the keys even if the node is missing data, and replace the file even if it has many more keys
+    #[arg(long)]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) target: TargetNode,
 }
@@ -359,7 +369,7 @@ pub(crate) struct RenderArgs {
     /// MAX defaults to four times MIN
     #[arg(long, value_name = "MIN:MAX", value_parser = parse_quiet_period)]
     pub(crate) wait: Option<RangeInclusive<Duration>>,
-    /// Permissions of the output file in octal, such as 600 [default: those of the existing file]
+    /// Permissions of the output file in octal, such as 644 [default: those of the existing file, or 600]
     #[arg(long, value_parser = parse_mode)]
     pub(crate) mode: Option<u32>,
     /// Participate in the rollouts of this service: render a staged value, and restore the stable output if the rollout

@@ -42,7 +42,7 @@ pub(crate) struct DeployApplyArgs {
     /// Key of the bundle
     #[arg(value_parser = parse_key)]
     pub(crate) key: String,
-    /// Directory to deploy. `.git` and the files that `.gitignore` names are omitted
+    /// Directory to deploy. `.git` and the files that git ignores are omitted
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) directory: PathBuf,
     /// Service whose health decides
@@ -66,13 +66,14 @@ pub(crate) struct DeployApplyArgs {
     /// Ignore the health checks for this long before the soak, for a service that restarts slowly
     #[arg(long = "warm-up", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) warm_up_ms: Option<u64>,
-    /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time; with
-    /// --max-failures, machines wait only for the passes of others]
+    /// Time over which the machines after the canaries spread the starts of their trials [default: none, because machines
+    /// wait for the passes of others; with --max-failures none, the soak time]
     #[arg(long = "spread", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) spread_ms: Option<u64>,
-    /// Start with this many machines, admit four more for each pass, and halt once this many have failed
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) max_failures: Option<u32>,
+    /// Start with this many machines, admit four more for each pass, and halt once this many have failed. With `none`, all
+    /// machines try the bundle
+    #[arg(long, value_name = "N", default_value = "1", value_parser = parse_failure_limit)]
+    pub(crate) max_failures: FailureLimit,
     /// Also run a trial when a register that a template reads changes
     #[arg(long)]
     pub(crate) try_keys: bool,
@@ -80,8 +81,8 @@ pub(crate) struct DeployApplyArgs {
     /// inventory, including offline machines
     #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
     pub(crate) wait: Option<Quorum>,
-    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks; with
-    /// --max-failures, ten more trials]
+    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks, plus
+    /// ten more trials unless --max-failures is none]
     #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = duration::with_unit_ms)]
     pub(crate) timeout_ms: Option<u64>,
     /// Accept machines whose service has no health check
@@ -131,10 +132,14 @@ pub(crate) struct PackingArgs {
     /// Install the matching files for their owner only; can be repeated
     #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
     pub(crate) private: Vec<Glob>,
+    /// Let every user of the machines read the matching files, although they are private here or in the deployed bundle; can be
+    /// repeated
+    #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
+    pub(crate) public: Vec<Glob>,
     /// Install the matching `.j2` files unchanged, instead of rendering them; can be repeated
     #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
     pub(crate) literal: Vec<Glob>,
-    /// Let `apply` delete deployed files that are missing because of an absent submodule or a sparse checkout
+    /// Accept absent submodules, a sparse checkout, Git LFS pointers, filters that are not configured, and a failure of git
     #[arg(long)]
     pub(crate) allow_incomplete: bool,
 }
@@ -170,6 +175,20 @@ impl Glob {
     /// Returns `true` if [`Self::matches`] has ever returned `true`.
     pub(crate) fn has_matched(&self) -> bool {
         self.has_matched.load(Ordering::Relaxed)
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum FailureLimit {
+    Count(u32),
+    Unlimited,
+}
+
+fn parse_failure_limit(text: &str) -> Result<FailureLimit, &'static str> {
+    match text.parse() {
+        Ok(count @ 1..) => Ok(FailureLimit::Count(count)),
+        _ if text.eq_ignore_ascii_case("none") => Ok(FailureLimit::Unlimited),
+        _ => Err("expected a count from 1, or none"),
     }
 }
 

@@ -25,7 +25,7 @@ mod conventions;
 
 pub(crate) use client::{
     BackupArgs, ClientCommand, ForgetArgs, HeldAction, HeldArgs, OwnersArgs, RenderArgs, RestoreArgs,
-    WatchArgs,
+    SetArgs, WatchArgs,
 };
 pub(crate) use deploy::*;
 pub(crate) use deploy_apply::*;
@@ -405,6 +405,9 @@ pub(crate) struct RunArgs {
     /// Exit when stdin is closed, so that the node exits with its parent process
     #[arg(long, hide = true)]
     pub(crate) until_stdin_ends: bool,
+    /// Refuse other clusters even while the node is empty, as the first node of a demo does
+    #[arg(long, hide = true)]
+    pub(crate) found_cluster: bool,
     /// The global logging options.
     #[arg(skip)]
     pub(crate) log: LogArgs,

@@ -11,9 +11,9 @@ use rumormill_core::membership::metadata::read_tag;
 pub(crate) enum ServiceCommand {
     /// Register an instance of a service on the node
     #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n  \
-                      rumormill service add shop --id shop-2 --port 8081 --label traefik.enable=true --persist\n  \
+                      rumormill service add shop --id shop-2 --port 8081 --label traefik.enable=true\n  \
                       rumormill service add shop --port 8080 --check-http http://127.0.0.1:8080/healthz\n\n\
-                      The instance ends when the node stops, unless --persist is given. The node's setting check_networks must allow the address of each check.")]
+                      An instance without --ttl survives restarts of a node that has a data directory. The node's setting check_networks must allow the address of each check.")]
     Add {
         /// Service name
         #[arg(value_parser = parse::validated_service_name)]
@@ -42,9 +42,12 @@ pub(crate) enum ServiceCommand {
         /// Mark the service as down after this time, such as 30s, unless it is added again
         #[arg(long = "ttl", visible_alias = "ttl-ms", value_name = "TIME", value_parser = duration::milliseconds)]
         ttl_ms: Option<u64>,
-        /// Keep the instance across restarts of the node, which must have a data directory
+        /// Keep the instance across restarts even if it has a TTL. The node must have a data directory
         #[arg(long)]
         persist: bool,
+        /// End the instance when the node stops
+        #[arg(long, conflicts_with = "persist")]
+        no_persist: bool,
         #[command(flatten)]
         checks: Box<CheckArgs>,
         #[command(flatten)]

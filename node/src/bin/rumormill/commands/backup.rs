@@ -10,6 +10,7 @@ mod source;
 pub(crate) use restore::restore;
 
 use crate::args::BackupArgs;
+use crate::os::files::make_stdout_private;
 use crate::os::signals::StopSignals;
 use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{
@@ -33,13 +34,16 @@ use std::sync::Arc;
 use tracing::warn;
 
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
-    let client = client(&args.target)?.accepting_partial_data(args.allow_incomplete_store);
+    let client = client(&args.target)?.accepting_partial_data(args.force);
     let summary = match args.output.as_deref() {
         Some(path) if path != Path::new("-") => {
             let written = back_up_to_file(path, &client, args).await;
             written.with_context(|| format!("failed to back up to {}", path.display()))?
         }
-        _ => export(&client, args, print_streaming).await?.summary,
+        _ => {
+            make_stdout_private();
+            export(&client, args, print_streaming).await?.0
+        }
     };
     report(&summary, args);
     Ok(())
@@ -49,38 +53,39 @@ async fn back_up_to_file(path: &Path, client: &Client, args: &BackupArgs) -> any
     // Without a handler, a signal would leave the temporary file behind.
     let mut stops = StopSignals::new()?;
     let mut file = BackupFile::create(path)?;
-    let Export { summary, may_be_partial } = tokio::select! {
+    let (summary, prefixes) = tokio::select! {
         exported = export(client, args, |lines| file.write(lines)) => exported?,
         () = stops.next() => bail!("the command was interrupted"),
     };
-    if may_be_partial && !args.allow_incomplete_store {
-        file.require_no_larger_predecessor(summary.key_count)?;
+    if !args.force {
+        file.require_no_mass_loss(summary.permanent_key_count, &prefixes)?;
     }
     file.finish(summary.key_count > 0)?;
     Ok(summary)
 }
 
-struct Export {
-    summary: BackupSummary,
-    /// Whether the node started empty and has not met its cluster.
-    may_be_partial: bool,
-}
-
+/// Also returns the prefixes of the keys that the backup covers.
 async fn export(
     client: &Client,
     args: &BackupArgs,
     output: impl FnMut(&str) -> anyhow::Result<()>,
-) -> anyhow::Result<Export> {
+) -> anyhow::Result<(BackupSummary, Vec<String>)> {
     // On a terminal, the output itself shows the progress.
     let shows_progress = args.output.is_some() || !stdout().is_terminal();
     let progress = shows_progress.then(|| Progress::start_counter("backing up", None));
     let before = require_all_data(client, args).await?;
     let source = RemoteNode { client, pooled: client.clone().reusing_connections(), progress };
-    let options = BackupOptions {
-        prefix: args.prefix.as_str(),
-        includes_revocations: args.include_revocations,
-        is_scoped: before.extension.scope.is_some(),
-    };
+    let prefix = args.prefix.as_str();
+    let is_scoped = before.extension.scope.is_some();
+    if is_scoped && prefix.is_empty() && !args.include_revocations {
+        warn!(
+            target: "rumormill::backup",
+            "a scoped token cannot read token revocations, so the backup omits them; to rebuild a cluster, back up with a token \
+             that has no prefixes"
+        );
+    }
+    let includes_revocations = args.include_revocations || (prefix.is_empty() && !is_scoped);
+    let options = BackupOptions { prefix, includes_revocations, is_scoped };
     let summary = write_backup(&source, options, output).await?;
 
     let after: StatusView = client.get("status").await.map_err(explain_client_error)?;
@@ -94,20 +99,23 @@ async fn export(
             summary.incomplete_bundles
         );
         ensure!(
-            args.allow_incomplete_store,
+            args.force,
             "{problem}; retry once their deployment has ended, use another node, or accept that with --force"
         );
         warn!(target: "rumormill::backup", "{problem}");
     }
-    let may_be_partial = before.extension.sync.is_some_and(|sync| sync.awaits_cluster);
-    Ok(Export { summary, may_be_partial })
+    let prefixes = match scope_hiding_part_of_prefix(&before, prefix) {
+        Some(scope) => scope.iter().filter(|allowed| allowed.starts_with(prefix)).cloned().collect(),
+        None => vec![prefix.to_owned()],
+    };
+    Ok((summary, prefixes))
 }
 
 /// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
 async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<ExtendedStatus> {
-    let status = wait_for_sync(client, "back up", Some(args.allow_incomplete_store)).await?;
+    let status = wait_for_sync(client, "back up", Some(args.force)).await?;
     ensure!(
-        args.allow_incomplete_store || status.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
+        args.force || status.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
     );
@@ -135,15 +143,8 @@ fn report(summary: &BackupSummary, args: &BackupArgs) {
         1 => counts.push("1 leaf".to_owned()),
         count => counts.push(format!("{count} leaves")),
     }
-    if args.include_revocations {
+    if args.include_revocations || summary.revocation_count > 0 {
         counts.push(count_with_noun(summary.revocation_count, "revocation"));
-    } else if summary.revocation_count > 0 {
-        warn!(
-            target: "rumormill::backup",
-            revocations = summary.revocation_count,
-            "the backup omits token revocations, so a cluster restored from it would accept the revoked tokens; \
-             use --revocations to include them"
-        );
     }
     eprintln!("backed up {}", counts.join(", "));
     let prefix = args.prefix.as_str();

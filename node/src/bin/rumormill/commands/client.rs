@@ -2,6 +2,7 @@
 //! response.
 
 mod incidents;
+mod set;
 mod status;
 
 use super::{backup, delete, forget, held, keyring, owners, revoke, service};
@@ -12,27 +13,22 @@ use crate::support::connect::{
     Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
     warn_of_missing_port,
 };
-use crate::support::exit::ExitError;
-use crate::support::input;
 use crate::support::output::{format_age, print, print_bytes, print_streaming, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
-use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
+use rumormill_api::exact::{Json, WatchEvent};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{
-    CounterBody, CounterView, EntryExtension, Extended, ExtendedStatus, JoinBody, JoiningView, MemberList,
-    MemberView, SetKind, StatusView, SyncView,
+    CounterBody, CounterView, EntryExtension, ExtendedStatus, JoinBody, JoiningView, MemberList, MemberView,
+    StatusView, SyncView,
 };
 use rumormill_core::Kind;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::prefix::Prefix;
 use serde::Deserialize;
-use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use status::format_seconds;
-use std::io::{IsTerminal, stderr};
-use std::path::PathBuf;
 use tracing::warn;
 
 /// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
@@ -52,20 +48,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Get { key, no_newline, raw, target } => {
             print_value(&key, no_newline, raw, &target).await
         }
-        ClientCommand::Set { key, value, file, bytes: true, ttl_ms, target, .. } => {
-            let value = match ValueSource::new(value, file) {
-                ValueSource::File(path) => input::read_binary_value(&path).map_err(ExitError::usage)?,
-                ValueSource::Text(text) => text.into_bytes(),
-            };
-            set_bytes(&key, &value, ttl_ms, &target).await
-        }
-        ClientCommand::Set { key, value, file, value_json, ttl_ms, target, bytes: false } => {
-            let value = match ValueSource::new(value, file) {
-                ValueSource::File(path) => input::read_value(&path).map_err(ExitError::usage)?,
-                ValueSource::Text(text) => text,
-            };
-            set(&key, &value, value_json, ttl_ms, &target).await
-        }
+        ClientCommand::Set(args) => set::run(&args).await,
         ClientCommand::Del { key: Some(key), target, .. } => delete::delete_key(&key, &target).await,
         ClientCommand::Del { key: None, prefix, yes, force, target } => {
             let prefix = prefix.expect("clap requires a key or a prefix");
@@ -88,7 +71,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Held(args) => held::run(&args).await,
         ClientCommand::Forget(args) => forget::run(&args).await,
         ClientCommand::Report(target) => print_cluster_diagnostics(&target).await,
-        ClientCommand::Leave(target) => leave(&target).await,
+        ClientCommand::Leave { force, target } => leave(force, &target).await,
         ClientCommand::Join { other, merge, target } => join(other, merge, &target).await,
     }
 }
@@ -176,81 +159,6 @@ async fn print_value(key: &str, no_newline: bool, raw: bool, target: &TargetNode
         );
     }
     print(&format!("{}{}", plain_text(&entry.value), if no_newline || raw { "" } else { "\n" }))
-}
-
-/// The origin of the value of `set`.
-enum ValueSource {
-    Text(String),
-    /// A file, or stdin if the path is `-`.
-    File(PathBuf),
-}
-
-impl ValueSource {
-    /// Interprets the arguments, and warns about a value that `rollout start` would take for a file.
-    fn new(value: Option<String>, file: Option<PathBuf>) -> Self {
-        let Some(value) = value else { return Self::File(file.expect("clap requires a value or a file")) };
-        if value == "-" {
-            return Self::File(value.into());
-        }
-        if let Some(name) = value.strip_prefix('@')
-            && std::fs::metadata(name).is_ok_and(|metadata| !metadata.is_dir())
-        {
-            eprintln!(
-                "warning: the value is the text '{value}'; to store the content of that file, use --file"
-            );
-        }
-        // Such a value is accepted, because it may be meant as one.
-        let is_like_option =
-            value.starts_with('-') && value.trim_start_matches('-').starts_with(char::is_alphabetic);
-        if is_like_option && !std::env::args_os().any(|word| word == "--") {
-            eprintln!(
-                "warning: '{value}' is not an option, so it is stored as the value; -- before the key silences this warning"
-            );
-        }
-        Self::Text(value)
-    }
-}
-
-async fn set(
-    key: &str,
-    value: &str,
-    value_json: bool,
-    ttl_ms: Option<u64>,
-    target: &TargetNode,
-) -> anyhow::Result<()> {
-    let looks_typed = serde_json::from_str::<Value>(value).is_ok_and(|parsed| !parsed.is_string());
-    let value = if value_json {
-        let why = |error| {
-            ExitError::usage(format!("the value is not JSON ({error}); omit --value-json to store a string"))
-        };
-        serde_json::from_str(value).map_err(why)?
-    } else {
-        Json(to_raw_value(value)?)
-    };
-    let path = format!("keys/{}", key_path(key));
-    let body = SetBody { value, ttl_ms, kind: SetKind::Register };
-    let entry: EntryView =
-        client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain_client_error)?;
-    if looks_typed && !value_json && stderr().is_terminal() {
-        eprintln!(
-            "note: the value was stored as a string; use --value-json to store a boolean, a number or other JSON"
-        );
-    }
-    if target.json {
-        print_json(&entry)
-    } else {
-        print(&format!("{} = {}\n", entry.key, plain_text(&entry.value)))
-    }
-}
-
-async fn set_bytes(key: &str, bytes: &[u8], ttl_ms: Option<u64>, target: &TargetNode) -> anyhow::Result<()> {
-    let body = SetBody { value: Json(to_raw_value(bytes)?), ttl_ms, kind: SetKind::Register };
-    let mut body = Extended::new(body, EntryExtension::default());
-    body.extension.binary = true;
-    let path = format!("keys/{}", key_path(key));
-    let entry: Json =
-        client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain_client_error)?;
-    if target.json { print_json(&entry) } else { print(&format!("{key} = {} bytes\n", bytes.len())) }
 }
 
 async fn increment(counter: &str, by: i64, target: &TargetNode) -> anyhow::Result<()> {
@@ -348,10 +256,11 @@ async fn fetch_diagnostics(node: &Client) -> Result<Value, ClientError> {
     Ok(response.into())
 }
 
-async fn leave(target: &TargetNode) -> anyhow::Result<()> {
+async fn leave(is_forced: bool, target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
+    let path = if is_forced { "leave?force=true" } else { "leave" };
     let status: ExtendedStatus =
-        client.send(Method::POST, "leave", None::<&()>).await.map_err(explain_client_error)?;
+        client.send(Method::POST, path, None::<&()>).await.map_err(explain_client_error)?;
     let StatusView { node, cluster, disk, .. } = &status.base;
     if let Some(keys @ 1..) = status.extension.unreplicated_keys {
         let advice = if disk.is_some() { "; keep its data directory" } else { ", which may be lost" };

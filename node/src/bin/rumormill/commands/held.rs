@@ -1,6 +1,7 @@
 //! `rumormill held`, which lists the nodes whose data is older than a restore, and decides what happens to it.
 
 use crate::args::{HeldAction, HeldArgs};
+use crate::os::files::make_stdout_private;
 use crate::support::connect::{Method, client, count_with_noun, explain_client_error, print_json};
 use crate::support::output::{format_age, print, print_bytes, replace_control_characters, table};
 use crate::support::terminal::{Progress, confirm};
@@ -141,6 +142,7 @@ async fn report_replaced_values(client: &Client) -> anyhow::Result<()> {
 
 async fn print_copy(client: &Client) -> anyhow::Result<()> {
     let backup = client.get_up_to("held/copy", usize::MAX).await.map_err(explain_client_error)?;
+    make_stdout_private();
     print_bytes(&backup.context("the copy is too large")?)
 }
 

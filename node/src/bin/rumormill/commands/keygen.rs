@@ -2,6 +2,7 @@
 //! look for it.
 
 use crate::args::KeygenArgs;
+use crate::os::files::make_stdout_private;
 use crate::support::connect::print_json;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
@@ -12,6 +13,7 @@ use std::path::Path;
 
 pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
     if args.print {
+        make_stdout_private();
         let key = Key::random().to_secret_text();
         return if args.json { print_json(&json!({ "key": key })) } else { print(&format!("{key}\n")) };
     }

@@ -6,11 +6,10 @@ use crate::support::connect::{Method, client, explain_client_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::{format_age, natural_sort_key, print, replace_control_characters, table};
 use anyhow::{Context, anyhow, ensure};
-use rumormill_api::MemberList;
-use rumormill_api::inventory::{DeploymentList, MachineHealth};
+use rumormill_api::inventory::MachineHealth;
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRemoval, LeafView, NewLeaf};
 use rumormill_core::{NodeId, service_name};
-use rumormill_node::client::{Client, ClientError, query_value};
+use rumormill_node::client::{ClientError, query_value};
 use rumormill_node::leaf_uplink::LeafFile;
 use serde_json::json;
 
@@ -38,31 +37,12 @@ async fn add(args: &LeafGrantArgs, hubs: Vec<String>) -> anyhow::Result<()> {
     let name = &args.name;
     let client = client(&args.target)?;
     make_stdout_private();
-    // Adding the leaf deletes the reports of the member.
-    let is_conversion = was_member(name, &client).await;
     let added = client.send(Method::POST, &format!("leaves/{name}"), Some(&grant_of(args))).await;
     let leaf: NewLeaf = added.map_err(explain_leaf_error)?;
-    if is_conversion {
-        eprintln!(
-            "warning: {name} has been a member. As a leaf, it lists only its own services and the registers under its \
-             prefixes, and renders its files again without a trial; check its templates before you start it"
-        );
-    }
     let printed = print(&LeafFile::encode(name, leaf, hubs));
     printed.with_context(|| {
         format!("failed to write the file; run `rumormill leaf remove {name}`, and add the leaf again")
     })
-}
-
-/// Returns `true` if the member list or the inventory has a member with this name. A failed request only omits a warning.
-async fn was_member(name: &NodeId, client: &Client) -> bool {
-    let members: Result<MemberList, _> = client.get("members").await;
-    if members.is_ok_and(|list| list.members.iter().any(|member| member.id == *name)) {
-        return true;
-    }
-    let list: DeploymentList = client.get("deployments").await.unwrap_or_default();
-    let mut machines = list.deployments.iter().flat_map(|deployment| &deployment.machines);
-    machines.any(|machine| !machine.is_leaf && machine.node == name.as_str())
 }
 
 async fn set(args: &LeafGrantArgs) -> anyhow::Result<()> {
@@ -95,8 +75,7 @@ fn warn_of_withdrawals(name: &NodeId, previous: &LeafGrant, grant: &LeafGrant) {
     for prefix in &previous.prefixes {
         if !grant.prefixes.iter().any(|kept| prefix.starts_with(kept)) {
             eprintln!(
-                "warning: {name} loses keys under '{}'. A template that names one fails, and a template that lists them \
-                 may be rendered without them; see `rumormill deploy status`",
+                "warning: {name} loses keys under '{}'. Its templates that read them fail; see `rumormill deploy status`",
                 replace_control_characters(prefix)
             );
         }

@@ -13,7 +13,7 @@ use crate::support::output::{print, table};
 use crate::support::terminal::{Progress, confirm};
 use anyhow::anyhow;
 use rumormill_api::StatusView;
-use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackChange, RollbackView};
+use rumormill_api::history::{KeyRollback, OverwrittenValue, PrefixRollback, RollbackChange, RollbackView};
 use rumormill_api::shell::operand;
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, key_path};
@@ -194,21 +194,27 @@ async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyh
 }
 
 fn print_plan(plan: &RollbackView, args: &RollbackArgs) -> anyhow::Result<()> {
-    let change = |change: &RollbackChange| match &change.value {
-        None => [change.key.clone(), "delete".to_owned(), String::new()],
-        Some(value) => {
-            let action = if change.created { "restore" } else { "overwrite" };
-            [change.key.clone(), action.to_owned(), preview_value(value, change.binary)]
-        }
+    let change = |change: &RollbackChange| {
+        let (action, value) = match &change.value {
+            None => ("delete", String::new()),
+            Some(value) if change.created => ("restore", preview_value(value, change.binary)),
+            Some(value) => ("overwrite", preview_value(value, change.binary)),
+        };
+        let replaced = change.replaced.as_ref().map(describe_replaced).unwrap_or_default();
+        [change.key.clone(), action.to_owned(), value, replaced]
     };
-    let skipped = plan
-        .skipped
-        .iter()
-        .map(|skipped| [skipped.key.clone(), format!("cannot restore ({})", skipped.reason), String::new()]);
+    let skipped = plan.skipped.iter().map(|skipped| {
+        [skipped.key.clone(), format!("cannot restore ({})", skipped.reason), String::new(), String::new()]
+    });
     let rows: Vec<_> = plan.changes.iter().map(change).chain(skipped).collect();
     if rows.is_empty() || args.target.json {
         Ok(())
     } else {
-        print(&table(["KEY", "ACTION", "VALUE"], &rows))
+        print(&table(["KEY", "ACTION", "VALUE", "REPLACES"], &rows))
     }
+}
+
+fn describe_replaced(replaced: &OverwrittenValue) -> String {
+    let value = preview_value(&replaced.value, replaced.binary);
+    if replaced.has_ttl { format!("{value} (has a TTL, so no history keeps it)") } else { value }
 }

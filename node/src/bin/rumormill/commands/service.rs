@@ -25,6 +25,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             reason,
             ttl_ms,
             persist,
+            no_persist,
             checks,
             target,
         } => {
@@ -33,7 +34,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             let mut body = InstanceBody::from(Service { name, health, reason, address, port, tags, ttl_ms });
             body.id = id;
             body.labels = (!label.is_empty()).then_some(label);
-            body.persist = persist;
+            body.persist = (persist || no_persist).then_some(persist);
             body.checks = checks.to_check_bodies();
             let client = client(&target)?;
             let mut response = client.register(&body).await;

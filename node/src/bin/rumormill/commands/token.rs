@@ -3,6 +3,7 @@
 //! Tokens are signed locally, without contacting a node.
 
 use crate::args::TokenArgs;
+use crate::os::files::make_stdout_private;
 use crate::support::connect::print_json;
 use crate::support::exit::ExitError;
 use crate::support::key_file;
@@ -52,6 +53,7 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let id: TokenId = token.parse().expect("a new token has an ID");
     let (_, until_s) = validity_s(&token).expect("a new token has an expiry");
     let expires_us = until_s * 1_000_000;
+    make_stdout_private();
     if args.json {
         let id = id.to_string();
         return print_json(

@@ -85,7 +85,7 @@ impl DemoCluster {
     /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
     /// equal.
     pub(crate) async fn start_node(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
-        let mut builder = self.builder(at);
+        let mut builder = self.builder(at).found_cluster(at == through);
         if at != through {
             builder = builder.join(self.specs[through].url());
         }

@@ -103,7 +103,9 @@ pub(crate) fn node_command(
         Some(path) => command.arg("--key-file").arg(path),
         None => command.arg("--insecure"),
     };
-    if spec.listen != first.listen {
+    if spec.listen == first.listen {
+        command.arg("--found-cluster");
+    } else {
         command.args(["--join", &first.url()]);
     }
     let numbers = [

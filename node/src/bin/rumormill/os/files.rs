@@ -92,11 +92,11 @@ mod system {
         Err(io::Error::new(io::ErrorKind::Unsupported, "--mode needs Unix"))
     }
 
-    /// Returns the mode of an ordinary file, because Windows has no executable bit.
     pub(crate) fn make_stdout_private() {}
 
-    pub(crate) fn mode_of(_file: &Metadata) -> u32 {
-        0o644
+    /// Returns the mode of an ordinary file or directory, because Windows has no executable bit.
+    pub(crate) fn mode_of(file: &Metadata) -> u32 {
+        if file.is_dir() { 0o755 } else { 0o644 }
     }
 
     pub(crate) fn change_stamp(_file: &Metadata) -> Option<super::ChangeStamp> {

@@ -108,6 +108,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     for network in &settings.check_networks {
         builder = builder.check_network(*network);
     }
+    builder = builder.found_cluster(args.found_cluster);
     for url in &settings.join {
         builder = builder.join(url);
     }

@@ -1,8 +1,8 @@
 //! Reads user-supplied files and stdin. The path `-` means stdin.
 
 use data_encoding::BASE64_MIME_PERMISSIVE;
-use rumormill_api::{decode_text, read_text};
 use rumormill_core::store::VALUE_BYTES_MAX;
+use rumormill_node::text::{Extent, decode_text};
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -14,12 +14,12 @@ const FIRST_BLOCK_BYTES: usize = 256 << 10;
 
 /// Reads and decodes a small text file, normalising its line endings. The error does not include the path.
 pub(crate) fn read_text_file(path: &Path) -> Result<String, String> {
-    read_text(&read_small_file(path)?).map_err(|error| error.to_string())
+    decode_lines(&read_small_file(path)?, Extent::WholeFile)
 }
 
 /// Like [`read_text_file`], but preserves line endings.
 pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
-    decode_text(&read_small_file(path)?).map_err(|error| error.to_string())
+    decode_text(&read_small_file(path)?, Extent::WholeFile).map_err(|error| error.to_string())
 }
 
 /// Like [`read_text_file`], but without a size limit. If the file has more than one block, `check_start` receives the first one, so
@@ -33,20 +33,16 @@ pub(crate) fn read_large_text_file(
     let mut bytes = Vec::new();
     file.by_ref().take(FIRST_BLOCK_BYTES as u64).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() == FIRST_BLOCK_BYTES {
-        check_start(&decode_block(&bytes)?)?;
+        check_start(&decode_lines(&bytes, Extent::Start)?)?;
         file.read_to_end(&mut bytes).map_err(unreadable)?;
     }
-    read_text(&bytes).map_err(|error| error.to_string())
+    decode_lines(&bytes, Extent::WholeFile)
 }
 
-/// Decodes a block whose last character may be incomplete.
-fn decode_block(block: &[u8]) -> Result<String, String> {
-    let mut decoded = read_text(block);
-    // Two bytes come first, because cutting one would split a unit of UTF-16.
-    for cut_bytes in [2, 1, 3] {
-        decoded = decoded.or_else(|_| read_text(&block[..block.len() - cut_bytes]));
-    }
-    decoded.map_err(|error| error.to_string())
+/// Decodes text, and converts its line endings to `\n`.
+fn decode_lines(bytes: &[u8], extent: Extent) -> Result<String, String> {
+    let text = decode_text(bytes, extent).map_err(|error| error.to_string())?;
+    Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
 }
 
 fn read_small_file(path: &Path) -> Result<Vec<u8>, String> {
@@ -62,7 +58,8 @@ fn read_small_file(path: &Path) -> Result<Vec<u8>, String> {
 pub(crate) fn read_value(path: &Path) -> Result<String, String> {
     // The file can be larger than its value, because of UTF-16 or the whitespace in JSON.
     let bytes = read_value_bytes(path, SMALL_FILE_BYTES_MAX)?;
-    let mut text = decode_value(bytes, &display_name(path))?;
+    let mut text = decode_text(&bytes, Extent::WholeFile)
+        .map_err(|error| format!("{}: {error}; to store binary data, pass --bytes", display_name(path)))?;
     if text.ends_with('\n') {
         text.pop();
         text.truncate(text.strip_suffix('\r').unwrap_or(&text).len());
@@ -79,6 +76,12 @@ pub(crate) fn read_binary_value(path: &Path) -> Result<Vec<u8>, String> {
 fn read_value_bytes(path: &Path, bytes_max: usize) -> Result<Vec<u8>, String> {
     let bytes = read_up_to(path, bytes_max as u64 + 1)
         .map_err(|error| format!("failed to read {}: {error}", display_name(path)))?;
+    if bytes.is_empty() && path == Path::new("-") {
+        return Err(
+            "stdin is empty, as after a failed command; to store an empty value, pass '' as the value"
+                .to_owned(),
+        );
+    }
     if bytes.len() > bytes_max {
         return Err(format!(
             "{} is too large: a value can have at most {VALUE_BYTES_MAX} bytes",
@@ -108,18 +111,4 @@ fn open(path: &Path) -> io::Result<Box<dyn Read>> {
 
 pub(crate) fn display_name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
-}
-
-/// Decodes a value. A zero in the first two bytes indicates UTF-16 only if the result looks like text, because a
-/// wrong guess would store a different value.
-fn decode_value(bytes: Vec<u8>, name: &str) -> Result<String, String> {
-    let decoded =
-        decode_text(&bytes).map_err(|error| format!("{name}: {error}; to store binary data, pass --bytes"));
-    let is_text = |text: &String| {
-        bytes.len().is_multiple_of(2) && text.chars().all(|c| c.is_whitespace() || !c.is_control())
-    };
-    if !bytes.iter().take(2).any(|byte| *byte == 0) || decoded.as_ref().is_ok_and(is_text) {
-        return decoded;
-    }
-    String::from_utf8(bytes).map_err(|_| format!("{name} is not text; pass --bytes to store a binary value"))
 }

@@ -70,7 +70,9 @@ pub(in crate::http) async fn query_write_arrival(
 pub(in crate::http) async fn request_leave(
     node: &NodeHandle,
     at: &NodeId,
+    is_forced: bool,
 ) -> Result<ExtendedStatus, MemberRequestError> {
     let client = node.member_client(at, Role::Admin).await?;
-    Ok(client.send(Method::POST, "leave", None::<&()>).await?)
+    let path = if is_forced { "leave?force=true" } else { "leave" };
+    Ok(client.send(Method::POST, path, None::<&()>).await?)
 }

@@ -11,7 +11,9 @@ fn diff_has_distinct_exit_codes_and_unchanged_files_cause_no_write() {
     fixture.run(APPLY);
     assert_eq!(fixture.run(DIFF), "");
     let before = fixture.node.request(&["get", "shop/conf"]);
-    fixture.run(&format!("touch src/conf; chmod 600 src/conf; {APPLY} --revision other"));
+    fixture.run(&format!(
+        "touch src/conf; chmod 600 src/conf; {APPLY} --public conf --revision other; chmod 644 src/conf"
+    ));
     assert_eq!(fixture.node.request(&["get", "shop/conf"]), before);
 
     fixture.write("src/conf", "two\n");

@@ -162,8 +162,8 @@ fn diff_and_preview_show_only_the_change() {
     let changed = preview(&fixture, &format!("{flags} --force"));
     assert_eq!(changed["files"], json!(["conf", "secret"]));
     assert!(changed["transfer_bytes"].as_u64() < Some(45_000), "{changed}");
-    let text = fixture.run(&format!("{APPLY} --force --dry-run 2>&1"));
-    assert!(text.contains("will no longer be private: \"secret\""), "{text}");
+    fixture.fails(&format!("{APPLY} --force"), 2, "would no longer be private: \"secret\"");
+    let text = fixture.run(&format!("{APPLY} --force --public secret --dry-run 2>&1"));
     assert!(text.contains("every member receives "), "{text}");
 }
 
@@ -368,4 +368,28 @@ fn backup_restores_a_large_bundle_only_with_all_chunks() {
     assert_eq!(target.run("rumormill backup").lines().count(), backup.lines().count());
     target.run("rumormill sync shop/conf live --once");
     assert_eq!(target.run(&format!("diff -r live/ '{}/src'", source.folder.display())), "");
+}
+
+#[test]
+#[ignore = "second tier"]
+fn chunks_of_a_deleted_bundle_last_as_long_as_the_longest_history() {
+    let fixture = Fixture::new("bundle-expiry", "history_bytes_max: 0");
+    fixture.run("mkdir .git");
+    write_random_files(&fixture, 4, 400_000, 1);
+    let mut command = rumormill_testkit::testing::rumormill(&[]);
+    command.env("RUMORMILL_HISTORY_RETENTION_MS", "30000");
+    let peer =
+        crate::commands::Process::start_by(command, "peer", "127.0.0.1:0", &["--join", &fixture.node.url]);
+    fixture.node.holds("peer", "alive");
+    fixture.run(APPLY);
+    until("the bundle on the peer", || {
+        (peer.request(&["keys"])["keys"][0]["key"] == "shop/conf").then_some(())
+    });
+
+    fixture.run("rumormill del shop/conf");
+    let deleted_at = std::time::Instant::now();
+    crate::commands::until_within(std::time::Duration::from_secs(120), "the release of the chunks", || {
+        (store_bytes(&fixture) < 10_000).then_some(())
+    });
+    assert!(deleted_at.elapsed().as_secs() >= 29, "{:?}", deleted_at.elapsed());
 }

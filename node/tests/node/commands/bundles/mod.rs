@@ -12,7 +12,7 @@ mod trials;
 mod safeguards;
 /// The store of `sync`, its layouts and `--once`.
 mod store;
-/// The files that `apply` packs, and its warnings.
+/// The files that `apply` packs, and those that it refuses.
 mod packing;
 /// The refusals of `apply`, and the options that overcome them.
 mod refusals;
@@ -47,12 +47,6 @@ fn machine(name: &str) -> Fixture {
     // The directory is the root of a repository, so that this project's ignore rules do not apply.
     fixture.run("mkdir .git src; echo one > src/conf");
     fixture
-}
-
-/// Makes `src` the ignored build output of a real repository, about which `apply` does not warn. Otherwise, git would search the
-/// parent directories, and the warnings would depend on the location and the owner of this project.
-fn ignore_sources_in_git(fixture: &Fixture) {
-    fixture.run("git init --quiet; echo /src > .gitignore");
 }
 
 /// Starts `sync`, and waits until it has passed the first bundle.

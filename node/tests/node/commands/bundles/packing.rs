@@ -52,10 +52,13 @@ fn stored_bundle(fixture: &Fixture) -> Value {
 #[test]
 fn private_files_and_the_output_of_private_templates_are_for_their_owner() {
     let fixture = machine("private");
-    super::ignore_sources_in_git(&fixture);
     fixture.run("cd src; mkdir bin; echo s3cret > tls.key; echo '{{ 1 + 1 }}' > db.key.j2; touch bin/run");
     fixture.run("chmod 600 src/tls.key; chmod 755 src/bin/run; chmod 644 src/conf src/db.key.j2");
-    assert_contains(&preview(&fixture, "").1, r#"644 by default: "tls.key"; pass --private"#);
+    for command in [APPLY, DIFF] {
+        fixture.fails(command, 2, r#"could read them: "tls.key"; pass --private"#);
+    }
+    fixture.fails("rumormill get shop/conf", 3, "does not exist");
+    assert_eq!(preview(&fixture, "--public '*'").1, "");
     fixture.fails(
         &format!("{APPLY} --private '*.key' --private '*.kye'"),
         2,
@@ -74,15 +77,31 @@ fn private_files_and_the_output_of_private_templates_are_for_their_owner() {
     );
 
     fixture.run(&format!("{DIFF} {private}"));
-    fixture.fails(&format!("{DIFF} >&2"), 4, "Marks of tls.key change from private to none\n");
-    let (_, warnings) = preview(&fixture, "--force --private '*.key'");
-    assert_contains(&warnings, r#"will no longer be private: "bin/run";"#);
+    fixture.fails(
+        &format!("{DIFF} --public tls.key >&2"),
+        4,
+        "Marks of tls.key change from private to none\n",
+    );
+    fixture.fails(&format!("{APPLY} --force --private '*.key'"), 2, r#"no longer be private: "bin/run";"#);
+    assert_eq!(preview(&fixture, "--force --private '*.key' --public bin/").0, "bin/run");
     fixture.write("src/tls.key", "other\n");
     let diff = fixture.run(&format!("{DIFF} {private} || [ $? = 4 ]"));
     assert_eq!(diff, "diff --git a/tls.key b/tls.key\nPrivate files a/tls.key and b/tls.key differ\n");
 
+    fixture.run("ln -s ../tls.key src/bin/private.key");
+    preview(&fixture, &format!("--force {private}"));
     fixture.run("ln -s conf src/link.key");
-    assert_contains(&preview(&fixture, &format!("--force {private}")).1, r#"these links: "link.key""#);
+    fixture.fails(&format!("{APPLY} --force {private}"), 2, r#"but not the files: "conf";"#);
+}
+
+#[test]
+fn file_in_a_private_directory_and_template_in_utf_16_are_refused() {
+    let fixture = machine("private-directory");
+    fixture.run("mkdir -m 700 src/secrets; mkdir src/secrets/tls; touch src/secrets/tls/key");
+    fixture.fails(APPLY, 2, r#"could read them: "secrets/tls/key"; pass --private"#);
+    preview(&fixture, "--private secrets/");
+    fixture.write("src/a.j2", "{\0{\0 \x001\0 \0}\0}\0");
+    fixture.fails(&format!("{APPLY} --private secrets/"), 2, "save it as UTF-8");
 }
 
 #[test]
@@ -145,12 +164,12 @@ fn uncommitted_and_untracked_files_are_named_and_a_commit_omits_them() {
     fixture.write("src/.gitattributes", "dos eol=crlf\n");
     run(&fixture, r"cd src; printf 'a\r\n' > dos; touch a.md gone run; chmod +x run; ln -s conf link; cd ..");
     run(&fixture, "git add --force .gitignore src; git commit -m two");
-    let (clean, warnings) = preview(&fixture, "");
-    assert_eq!(clean, ".gitattributes conf dos gone link run");
-    assert_eq!(
-        warnings,
-        "warning: the bundle omits the tracked file \"a.md\", because an ignore rule matches it\n"
-    );
+    for source in ["", "--commit HEAD"] {
+        fixture.fails(&format!("{APPLY} {source}"), 2, r#"matches these tracked files: "a.md";"#);
+        let expected = (".gitattributes conf dos gone link run".to_owned(), String::new());
+        assert_eq!(preview(&fixture, &format!("{source} --exclude a.md")), expected);
+    }
+    run(&fixture, "git rm --quiet src/a.md; git commit --amend -m two");
     run(&fixture, APPLY);
 
     fixture.run("echo two > src/conf; touch src/.env; rm src/gone");
@@ -169,7 +188,7 @@ fn uncommitted_and_untracked_files_are_named_and_a_commit_omits_them() {
 }
 
 #[test]
-fn incomplete_checkout_is_refused_if_it_would_delete_files() {
+fn incomplete_checkout_is_refused() {
     let fixture = repository("incomplete");
     run(&fixture, "git init rules; touch rules/deny; git -C rules add .; git -C rules commit -m rules");
     run(
@@ -183,18 +202,18 @@ fn incomplete_checkout_is_refused_if_it_would_delete_files() {
     for (omit, complete, missing, lost) in cases {
         assert!(!run(&fixture, &format!("{APPLY} --force")).contains("warning"));
         run(&fixture, &format!("{DIFF} --commit HEAD; {omit}"));
-        fixture.fails(&format!("{APPLY} --force"), 1, &format!("would delete {lost:?} from every machine"));
-        fixture.fails(DIFF, 4, &format!("lacks these submodules or files: {missing:?};"));
+        for command in [&format!("{APPLY} --force"), DIFF] {
+            fixture.fails(command, 2, &format!("lacks these submodules or files: {missing:?};"));
+        }
         assert_eq!(
             preview(&fixture, &format!("--force --exclude {missing}")),
             (lost.to_owned(), String::new())
         );
         run(&fixture, &format!("{APPLY} --force --allow-incomplete"));
-        assert_contains(&run(&fixture, &format!("{APPLY} --force")), "warning: the checkout is incomplete");
         run(&fixture, complete);
     }
     run(&fixture, &format!("{APPLY} --force; git submodule deinit --all"));
-    fixture.fails(&format!("{APPLY} --force --commit HEAD"), 1, r#"would delete "rules/deny""#);
+    fixture.fails(&format!("{APPLY} --force --commit HEAD"), 2, r#"or files: "rules/";"#);
 }
 
 #[test]
@@ -206,14 +225,13 @@ fn file_is_omitted_if_either_reading_of_the_ignore_rules_matches() {
         "git submodule add \"$PWD/rules\" src/rules; git commit -m two; git config core.ignorecase true",
     );
     fixture.write(".gitignore", "*.{key,pem}\n*.env\ndangling\\\n{unclosed\n");
-    fixture.write("global", "kept\n");
+    fixture.write("global", "secret\nconf\n");
     run(&fixture, "git config --global core.excludesFile \"$PWD/global\"");
     fixture.run("echo local > .git/modules/src/rules/info/exclude");
-    fixture.run("cd src; touch a.key B.ENV kept rules/local '{unclosed'");
+    fixture.run("cd src; touch a.key B.ENV kept secret rules/local '{unclosed'");
     let (paths, warnings) = preview(&fixture, "");
     assert_eq!(paths, "conf kept rules/deny");
     assert_contains(&warnings, r#"although git does not ignore them: "a.key";"#);
-    assert_contains(&warnings, r#"because git ignores them: "B.ENV", "rules/local", "{unclosed";"#);
 }
 
 #[test]
@@ -241,20 +259,19 @@ fn link_that_git_has_written_as_text_stays_a_link() {
 #[test]
 fn renamed_private_file_is_neither_printed_nor_exposed_silently() {
     let fixture = machine("renamed-private");
-    super::ignore_sources_in_git(&fixture);
     let private = "--private '*.key' --force";
     run(&fixture, &format!("echo other > src/a.key; echo s3cret > src/b.key; {APPLY} {private}"));
     assert_eq!(preview(&fixture, private).1, "");
 
     fixture.run("mv src/b.key src/b.pem");
-    assert_contains(&preview(&fixture, private).1, r#"will no longer be private: "b.pem""#);
+    fixture.fails(&format!("{APPLY} {private}"), 2, r#"no longer be private: "b.pem""#);
     let diff = fixture.run(&format!("{DIFF} --private '*.key' || [ $? = 4 ]"));
     assert_contains(&diff, "b/b.pem differ");
     assert!(!diff.contains("s3cret"), "{diff}");
 }
 
 #[test]
-fn pattern_without_effect_and_lfs_pointer_are_warnings() {
+fn pattern_without_effect_is_a_warning_and_lfs_pointer_is_refused() {
     let fixture = repository("no-effect");
     run(&fixture, "mkdir src/sub; touch src/sub/a src/b.j2; git add src; git commit -m two");
     for source in ["", "--commit HEAD"] {
@@ -264,26 +281,35 @@ fn pattern_without_effect_and_lfs_pointer_are_warnings() {
         assert_contains(&warnings, r#"--literal have no effect: "b""#);
     }
     fixture.write("src/conf", "version https://git-lfs.github.com/spec/v1\n");
-    assert_contains(&preview(&fixture, "").1, r#"LFS pointers instead of these files: "conf""#);
+    fixture.fails(APPLY, 2, r#"Git LFS pointers: "conf""#);
+    preview(&fixture, "--allow-incomplete");
 }
 
 #[test]
-fn without_git_only_an_empty_submodule_prevents_deletions() {
+fn failure_of_git_and_an_exported_tree_without_its_submodule_are_refused() {
     let fixture = machine("git-fails");
-    fixture.run("rmdir .git; echo damaged > .git; mkdir -p src/plain 'src/my rules/nested'");
+    let apply = format!("{APPLY} --force");
+    fixture.run("rm -rf .git; echo damaged > .git");
+    fixture.fails(&apply, 2, "failed to check whether the checkout is complete");
+    fixture.run(&format!("{apply} --allow-incomplete"));
+
+    // The fixture's directory may be inside this project's repository.
+    let tree = fixture.run("mktemp -d");
+    let tree = tree.trim();
+    fixture.run("mkdir -p 'src/my rules/nested'; touch 'src/my rules/nested/deny'");
     fixture.write(".gitmodules", "[submodule \"rules\"]\n\tpath = src/my rules\n");
     fixture.write("src/my rules/.gitmodules", "[submodule \"nested\"]\n\tpath = \"nested\"\n");
-    let apply = format!("{APPLY} --force");
-    fixture.run(&format!("touch src/plain/a 'src/my rules/nested/deny'; {apply}; rm src/plain/a; {apply}"));
-    for removed in ["nested/deny", "nested .gitmodules"] {
-        fixture.run(&format!("cd 'src/my rules'; rm -r {removed}"));
-        fixture.fails(&apply, 1, r#""my rules/nested/deny" from every machine"#);
+    let apply = format!("cd '{tree}'; {apply}");
+    fixture.run(&format!("mv src .gitmodules '{tree}'; {apply}"));
+    for (removed, missing) in [("nested/deny", "my rules/nested/"), ("nested .gitmodules", "my rules/")] {
+        fixture.run(&format!("cd '{tree}/src/my rules'; rm -r {removed}"));
+        fixture.fails(&apply, 2, &format!("lacks these submodules or files: {missing:?};"));
     }
-    fixture.run(&format!("{apply} --allow-incomplete"));
+    fixture.run(&format!("{apply} --allow-incomplete; rm -r '{tree}'"));
 }
 
 #[test]
-fn filter_that_is_missing_or_fails_is_a_warning() {
+fn missing_filter_is_refused_and_the_error_of_an_optional_one_is_shown() {
     let fixture = repository("filters");
     fixture.write(".gitattributes", "*.env filter=crypt\n");
     run(&fixture, "git config filter.crypt.clean 'tr a b'; git config filter.crypt.smudge 'tr b a'");
@@ -294,7 +320,8 @@ fn filter_that_is_missing_or_fails_is_a_warning() {
     assert_contains(&preview(&fixture, "--force --commit HEAD").1, "warning: git: locked");
     run(&fixture, "git config --remove-section filter.crypt");
     for flags in ["--force", "--force --commit HEAD"] {
-        assert_contains(&preview(&fixture, flags).1, r#"their stored form: "db.env";"#);
+        fixture.fails(&format!("{APPLY} {flags}"), 2, r#"is not configured: "db.env";"#);
+        preview(&fixture, &format!("{flags} --allow-incomplete"));
         assert_eq!(preview(&fixture, &format!("{flags} --exclude db.env")).1, "");
     }
 }

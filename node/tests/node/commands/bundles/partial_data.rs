@@ -1,10 +1,11 @@
 use super::{APPLY, SERVICE, SYNC, machine, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{Process, free_ports, rumormill, until};
-use serde_json::json;
 
-const WARNING: &str = "a template lists keys, services or members, of which this machine can read only a part, or it names a \
-                       set or counter, which a leaf cannot receive";
+const WARNING: &str = "a template names a set or a counter, which a leaf cannot receive, or a `sync` of 0.7.0 has rendered a \
+                       partial listing";
+
+const ALLOWANCE: &str = "{# allow-partial-data -#}\n";
 
 /// Returns a hub, and a leaf with the prefixes `shop/` and `deny/` that runs in its directory.
 pub(super) fn hub_and_leaf(name: &str) -> (Fixture, Process) {
@@ -36,7 +37,7 @@ fn forbidden_key_fails_a_template_whichever_watch_loads_it() {
     let render = format!("rumormill render t.j2 file --once --token {}", token.trim());
     let many: String =
         ('a'..='t').map(|name| format!("{{{{ key('app/{name}x') | default('') }}}}")).collect();
-    for others in ["", &many, "{% set all = keys('shop/') %}"] {
+    for others in ["", &many, "{#allow-partial-data#}{% set all = keys('shop/') %}"] {
         fixture.write("t.j2", &format!("{others}{{{{ key('shop/ä, b/c') | default('allowed') }}}}"));
         fixture.run(&render);
         for read in ["key('shop/db')", "key('shop/host')", "keys('shop/db/')"] {
@@ -48,30 +49,36 @@ fn forbidden_key_fails_a_template_whichever_watch_loads_it() {
 }
 
 #[test]
-fn staged_render_reports_a_listing_that_exceeds_its_scope() {
+fn listing_that_exceeds_the_scope_keeps_the_file_unless_the_template_allows_it() {
     let fixture = machine("partial-render");
     fixture.run("rumormill set deny/a one; rumormill set deny/b two");
     fixture.write("t.j2", "{{ keys('deny/') | join }}");
-    let _render = fixture.spawn("exec rumormill render t.j2 file --staged shop --token $(rumormill token --staged shop --prefix deny/a)");
-    fixture.holds("file", "a");
+    fixture.run("rumormill render t.j2 file --once");
+    let command = "exec rumormill render t.j2 file --staged shop --token $(rumormill token --staged shop --prefix deny/a)";
+    let render = fixture.spawn(command);
     fixture.wait_for_text("log", r#"keys("deny/") omits the keys outside"#);
-    wait_for(&fixture, "warnings", json!([WARNING]));
+    wait_for(&fixture, "state", "failing");
+    assert_eq!(fixture.read("file"), "ab");
+    render.stop();
+
+    fixture.write("t.j2", &format!("{ALLOWANCE}{{{{ keys('deny/') | join }}}}"));
+    let _render = fixture.spawn(command);
+    fixture.holds("file", "a");
 }
 
 #[test]
-fn listings_of_the_cluster_are_partial_only_on_a_leaf() {
+fn listings_of_the_cluster_fail_only_on_a_leaf() {
     let (hub, leaf) = hub_and_leaf("partial-cluster");
-    let warns = |call: &str, node: &Process| {
-        hub.write("t.j2", &format!("{{{{ {call} }}}}"));
-        hub.run(&format!("rumormill render t.j2 - --url {} 2>&1", node.url)).contains("may be incomplete")
-    };
+    let on_leaf = format!("rumormill render t.j2 - --url {}", leaf.url);
     for call in ["service('api')", "services()", "members()", "owners('a')", "keys('')"] {
-        assert!(warns(call, &leaf), "{call}");
-        assert!(!warns(call, &hub.node), "{call}");
+        hub.write("t.j2", &format!("{{{{ {call} }}}}"));
+        hub.fails(&on_leaf, 1, ALLOWANCE.trim());
+        hub.run("rumormill render t.j2 -");
+        hub.write("t.j2", &format!("{ALLOWANCE}{{{{ {call} }}}}"));
+        hub.run(&on_leaf);
     }
-    for call in ["node()", "keys('deny/')"] {
-        assert!(!warns(call, &leaf), "{call}");
-    }
+    hub.write("t.j2", "{{ node() }} {{ keys('deny/') }}");
+    hub.run(&on_leaf);
 }
 
 #[test]
@@ -91,26 +98,23 @@ fn named_counter_is_partial_data_on_a_leaf_but_a_missing_key_is_not() {
 
 #[test]
 #[ignore = "second tier"]
-fn narrowed_grant_marks_a_listing_and_fails_a_named_key() {
+fn narrowed_grant_fails_a_listing_and_keeps_the_files() {
     let (hub, leaf) = hub_and_leaf("partial-grant");
     let grant = |prefixes: &str| hub.run(&format!("rumormill leaf set till --prefix shop/ {prefixes}"));
     hub.write("src/deny.j2", "{{ keys('deny/') | join }} {{ key('deny/a') | default('none') }}");
+    // The comment of one template does not apply to the others.
+    hub.write("src/part.j2", &format!("{ALLOWANCE}{{{{ keys('deny/') | join }}}}"));
     let _sync = hub.spawn(&format!("{SYNC} --url {}", leaf.url));
     wait_for_leaf(&hub, "pending", None);
-    let printed = hub.run(&format!("{APPLY} --wait 1 2>&1"));
-    assert!(printed.contains(r#"these templates list keys, services or members: "deny.j2""#), "{printed}");
+    hub.run(&format!("{APPLY} --wait 1"));
     wait_for_leaf(&hub, "current", None);
 
-    // This grant removes no existing key.
-    grant("--prefix deny/a --prefix deny/b");
-    wait_for_leaf(&hub, "current", Some(WARNING));
-    assert!(hub.run(&format!("{APPLY} --wait 1 2>&1")).contains(&format!("warning: till: {WARNING}")));
-    grant("--prefix deny/b");
-    wait_for_leaf(&hub, "failing", Some(WARNING));
-    assert_eq!(hub.read("live/deny"), "ab one");
-    grant("--prefix deny/a");
-    hub.holds("live/deny", "a one");
-    grant("--prefix deny/");
-    hub.holds("live/deny", "ab one");
-    wait_for_leaf(&hub, "current", None);
+    for prefixes in ["--prefix deny/a", "--prefix deny/b"] {
+        grant(prefixes);
+        wait_for_leaf(&hub, "failing", None);
+        assert_eq!(hub.read("live/deny"), "ab one");
+        assert_eq!(hub.read("live/part"), "ab");
+        grant("--prefix deny/");
+        wait_for_leaf(&hub, "current", None);
+    }
 }

@@ -76,7 +76,7 @@ fn machine_tests_a_bundle_that_had_no_canaries() {
         "missing bundle-no-canaries (rejected)",
         "`rumormill deploy rollback shop/conf`",
     ];
-    check_failure(&fixture, "--no-canaries --wait 1 --timeout 2m", 5, &parts);
+    check_failure(&fixture, "--no-canaries --max-failures none --wait 1 --timeout 2m", 5, &parts);
     fixture.run("test ! -e live/sick");
 }
 
@@ -116,14 +116,13 @@ fn value_that_is_no_bundle_can_be_replaced_without_force() {
 #[test]
 fn options_are_stored_and_named_if_they_differ() {
     let fixture = machine("options");
-    super::ignore_sources_in_git(&fixture);
     check_failure(&fixture, "--max-failures 0", 2, &["--max-failures"]);
     let apply = |flags: &str| fixture.run(&format!("{APPLY} {flags} 2>&1"));
-    apply("");
+    apply("--max-failures none");
     let plain = stored_bundle(&fixture);
     assert_eq!(plain["spread_ms"], 1);
     assert_eq!(plain.get("try_keys").or(plain.get("max_failures")), None);
-    assert!(!apply("--revision other --canaries 2").contains("warning"));
+    assert!(!apply("--max-failures none --revision other --canaries 2").contains("warning"));
 
     let options = "--try-keys --max-failures 2 --warm-up 5s";
     let output = apply(options);
@@ -141,16 +140,17 @@ fn options_are_stored_and_named_if_they_differ() {
     assert!(!apply(options).contains("warning"));
 
     for (flags, spread_ms) in [("--warm-up 9h", 86_400_000), ("--spread 3s", 3_000)] {
-        apply(&format!("--max-failures 1 --force {flags}"));
+        apply(&format!("--retry {flags}"));
         assert_eq!(stored_bundle(&fixture)["spread_ms"], spread_ms);
     }
-    assert!(apply("--max-failures 1").contains("keeps --spread (3s, not 60003ms), --force (on, not off);"));
+    assert!(apply("").contains("keeps --spread (3s, not 60003ms);"));
+    apply("--force");
+    assert!(apply("").contains("--max-failures (off, not 1), --force (on, not off);"));
 }
 
 #[tokio::test]
 async fn preview_names_the_machines_that_lack_an_option() {
     let old = machine("outdated");
-    super::ignore_sources_in_git(&old);
     let new = old.peer("bundle-upgraded", SERVICE);
     for (fixture, knows_options) in [(&old, false), (&new, true)] {
         let report = json!({
@@ -165,9 +165,9 @@ async fn preview_names_the_machines_that_lack_an_option() {
     }
     until("both reports", || old.run("rumormill deploy status").contains("of 2 machines").then_some(()));
     let preview = |flags: &str| old.run(&format!("{APPLY} --dry-run {flags} 2>&1"));
-    assert!(!preview("").contains("warning"));
+    assert!(!preview("--max-failures none").contains("warning"));
     let cases = [
-        ("--try-keys", "ignore --try-keys"),
+        ("--try-keys --max-failures none", "ignore --try-keys"),
         ("--max-failures 1", "ignore --max-failures"),
         ("--private conf", "reject a bundle with private or literal files"),
     ];
@@ -207,7 +207,7 @@ fn new_option_asks_for_an_upgrade_of_an_old_node() {
     }
     check_failure(&fixture, &url, 1, &["unknown field"]);
     fixture.run("head -c 50000 /dev/urandom > src/large");
-    check_failure(&fixture, &url, 1, &["bundles of this size; upgrade the node"]);
+    check_failure(&fixture, &url, 1, &["upgrade the node"]);
 }
 
 #[test]
@@ -238,4 +238,23 @@ fn node_whose_peers_are_all_offline_deploys_without_canaries() {
     check_failure(&fixture, "", 1, &["cut off from its cluster", "--no-canaries"]);
     fixture.run(&format!("{APPLY} --no-canaries --revision two"));
     assert_eq!(fixture.node.request(&["get", "shop/conf"])["value"]["revision"], "two");
+}
+
+#[tokio::test]
+async fn failure_limit_is_one_unless_the_request_says_otherwise() {
+    let fixture = machine("default-limit");
+    let stored_limit = || {
+        let bundle: Value = serde_json::from_str(&fixture.run("rumormill get shop/conf")).expect("JSON");
+        bundle["max_failures"].as_u64()
+    };
+    for (flag, limit) in [("", Some(1)), ("--max-failures 3", Some(3)), ("--max-failures none", None)] {
+        fixture.run(&format!("{APPLY} --retry {flag}"));
+        assert_eq!(stored_limit(), limit, "{flag}");
+    }
+    let archive = fixture.run("COPYFILE_DISABLE=1 tar -C src -czf - conf | base64");
+    let body = serde_json::json!({ "archive": archive, "service": "shop", "retry": true });
+    let client = crate::commands::client(&fixture.node.url);
+    let sent = client.send::<Value>(Method::POST, "deployments/shop/conf", Some(&body)).await;
+    sent.expect("a valid request");
+    assert_eq!(stored_limit(), Some(1));
 }

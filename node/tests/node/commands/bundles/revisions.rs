@@ -235,12 +235,11 @@ fn node_that_is_cut_off_needs_a_named_revision() {
 }
 
 #[test]
-fn every_kind_of_rollback_removes_the_failure_limit_and_keeps_the_version() {
+fn every_kind_of_rollback_keeps_the_failure_limit_and_the_version() {
     let fixture = machine("unhalted");
     force_all(&fixture, &["v1"]);
-    let mut expected = stored(&fixture);
-    expected.options.try_keys = true;
-    let mut limited = expected.clone();
+    let mut limited = stored(&fixture);
+    limited.options.try_keys = true;
     limited.options.max_failures = 1.try_into().ok();
     let value: Value = serde_json::from_str(&limited.to_json()).expect("JSON");
     let put = || send(&fixture, "PUT", "/api/v1/keys/shop/conf", &json!({ "value": value })).status;
@@ -256,7 +255,7 @@ fn every_kind_of_rollback_removes_the_failure_limit_and_keeps_the_version() {
         assert_eq!(put(), 200);
         force_all(&fixture, &["v2"]);
         fixture.run(command);
-        assert_eq!(stored(&fixture), expected, "{command}");
+        assert_eq!(stored(&fixture), limited, "{command}");
     }
     assert_eq!(fixture.run(&by_time), "nothing to roll back\n");
 }
@@ -331,7 +330,7 @@ fn preview_names_hand_edits_and_rejections() {
     wait_for(&other, "is_confirmed", true);
     // A machine never rejects a forced bundle, and the creation of a key needs no canary.
     fixture.run(&format!(
-        "rumormill del shop/conf; echo two > src/conf; {APPLY} --revision v2 --wait 1 --timeout 1m"
+        "rumormill del shop/conf; echo two > src/conf; {APPLY} --revision v2 --max-failures none --wait 1 --timeout 1m"
     ));
     wait_for(&other, "state", "rejected");
     until("the rejection to arrive", || {
@@ -397,8 +396,6 @@ fn rollback_skips_rejected_bundles_and_apply_warns_before_it_undoes_precautions(
     let preview = |flags: &str| {
         fixture.run(&format!("echo v2 > src/conf; {APPLY} --no-canaries --dry-run {flags} 2>&1"))
     };
-    assert!(preview("").contains("pass --max-failures to keep one"));
-    assert!(!preview("--max-failures 3").contains("to keep one"));
     assert!(!preview("").contains("has withdrawn these files"));
 
     force(&fixture, "v2", "v2");

@@ -205,7 +205,7 @@ fn commands_work_with_a_scoped_token() {
     assert_eq!(fixture.run(&as_bot("rumormill del --prefix app --yes 2> log")), "1 key deleted\n");
     assert!(fixture.read("log").contains("outside the token's scope will not be deleted"));
     assert!(fixture.run(&as_bot("rumormill restore backup")).starts_with("1 key written"));
-    fixture.write("template", "{{ keys('') | length }}");
+    fixture.write("template", "{# allow-partial-data #}{{ keys('') | length }}");
     assert_eq!(fixture.run(&as_bot("rumormill render template -")).trim(), "2");
     fixture.write("template", "{{ key('apple') }}");
     fixture.fails(&as_bot("rumormill render template -"), 1, "'apple'");

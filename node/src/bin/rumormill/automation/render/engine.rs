@@ -13,6 +13,8 @@ use anyhow::anyhow;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
+use rumormill_agent::prefix::{Prefix, wildcard_hint};
+use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::io;
@@ -26,9 +28,6 @@ const BUNDLED_FUEL: u64 = 10_000_000;
 
 /// Maximum output of the templates of a bundle.
 pub(crate) const BUNDLED_OUTPUT_BYTES_MAX: usize = 8 << 20;
-
-/// The functions whose results a leaf has only in part.
-const LISTING_FUNCTIONS: [&str; 5] = ["keys", "service", "services", "members", "owners"];
 
 /// A template, and the work to do with it.
 #[derive(Serialize, Deserialize)]
@@ -64,8 +63,6 @@ pub(super) struct Outcome {
     /// The output, or the message of an error in the template.
     pub(super) output: Result<String, String>,
     pub(super) warnings: Vec<String>,
-    /// For [`Task::Check`], whether the template calls one of the [`LISTING_FUNCTIONS`].
-    pub(super) has_listing: bool,
 }
 
 struct Engine<'a> {
@@ -99,7 +96,6 @@ struct RenderPass {
     has_missing_key: bool,
     has_long_number: bool,
     has_json_text: bool,
-    has_unclear_boolean: bool,
     /// Whether the template has read anything that can differ between machines or deployments.
     has_read_input: bool,
 }
@@ -110,19 +106,14 @@ struct SharedRenderPass(Arc<Mutex<RenderPass>>);
 impl Job {
     pub(super) fn run(&self, reader: &Reader) -> Outcome {
         let mut warnings = Vec::new();
-        let mut has_listing = false;
         let output = Engine::compile(self, reader).and_then(|engine| match self.task {
             Task::Compile => Ok(String::new()),
-            Task::Check => {
-                let template = engine.environment.get_template(&self.name)?;
-                has_listing = LISTING_FUNCTIONS.iter().any(|name| lint::calls_function(&template, name));
-                engine.check(&mut warnings).map(|()| String::new())
-            }
+            Task::Check => engine.check(&mut warnings).map(|()| String::new()),
             Task::Render { checks_text } => engine.render(checks_text, &mut warnings),
         });
         // An error can quote the source, or a name that the template has computed.
         let output = output.map_err(|error| replace_control_characters(&error.to_string()));
-        Outcome { output, warnings, has_listing }
+        Outcome { output, warnings }
     }
 }
 
@@ -178,11 +169,7 @@ impl<'a> Engine<'a> {
 
     fn render(&self, checks_text: bool, warnings: &mut Vec<String>) -> anyhow::Result<String> {
         let text = self.render_as(ValueRepresentation::Native).map_err(template_error)?;
-        let RenderPass { has_missing_key, has_long_number, has_json_text, has_unclear_boolean, .. } =
-            *self.pass.lock();
-        if has_unclear_boolean {
-            warnings.push(hints::UNCLEAR_BOOLEAN.to_owned());
-        }
+        let RenderPass { has_missing_key, has_long_number, has_json_text, .. } = *self.pass.lock();
         if has_json_text && checks_text && self.uses_text_as_data(&text) {
             warnings.push(hints::TEXT_AS_DATA.to_owned());
         }
@@ -195,8 +182,7 @@ impl<'a> Engine<'a> {
         if self.render_as(ValueRepresentation::Rounded).is_ok_and(|rounded| rounded == text) {
             return self.render_as(ValueRepresentation::Exact).map_err(template_error);
         }
-        warnings.push(hints::ROUNDED_NUMBERS.to_owned());
-        Ok(text)
+        Err(anyhow!("{} (in {})", hints::ROUNDED_NUMBERS, self.job.name))
     }
 
     fn uses_text_as_data(&self, text: &str) -> bool {
@@ -317,20 +303,27 @@ fn add_functions(environment: &mut Environment<'_>, shared_reader: &Reader, shar
     let reader = shared_reader.clone();
     let pass = shared_pass.clone();
     environment.add_function("key", move |key: &str| {
+        if let Err(error) = Key::new(key) {
+            let message = format!("the key '{}' cannot exist: {error}", key.escape_debug());
+            return Err(Error::new(ErrorKind::InvalidOperation, message));
+        }
         match pass.read(Query::Key(key.to_owned()), &reader).entries().first() {
-            Some(entry) => pass.lock().entry_to_value(&entry.value),
-            None => pass.lock().missing_key_value(key),
+            Some(entry) => Ok(pass.lock().entry_to_value(&entry.value)),
+            None => Ok(pass.lock().missing_key_value(key)),
         }
     });
     let reader = shared_reader.clone();
     let pass = shared_pass.clone();
     environment.add_function("keys", move |prefix: &str| {
+        Prefix::new(prefix).map_err(|error| Error::new(ErrorKind::InvalidOperation, error.to_string()))?;
         let response = pass.read(Query::Keys(prefix.to_owned()), &reader);
+        if let Some(hint) = wildcard_hint(prefix).filter(|_| response.entries().is_empty()) {
+            return Err(Error::new(ErrorKind::InvalidOperation, hint));
+        }
         let mut pass = pass.lock();
         let entries = response.entries().iter();
-        Value::from_pairs(
-            entries.map(|entry| (&entry.key[prefix.len()..], pass.entry_to_value(&entry.value))),
-        )
+        let pairs = entries.map(|entry| (&entry.key[prefix.len()..], pass.entry_to_value(&entry.value)));
+        Ok(Value::from_pairs(pairs))
     });
     let reader = shared_reader.clone();
     let pass = shared_pass.clone();
@@ -344,15 +337,10 @@ fn add_functions(environment: &mut Environment<'_>, shared_reader: &Reader, shar
         let read = read_cluster.clone();
         environment.add_function(name, move || read(query.clone()));
     }
-    let pass = shared_pass.clone();
-    environment.add_filter("bool", move |state: &State, value: &Value| {
-        if let Some(text) = value.as_str() {
-            match filters::parse_boolean(text) {
-                Some(boolean) => return Ok(boolean),
-                None => pass.lock().has_unclear_boolean = true,
-            }
-        }
-        minijinja::filters::bool(state, value)
+    environment.add_filter("bool", |state: &State, value: &Value| {
+        let Some(text) = value.as_str() else { return minijinja::filters::bool(state, value) };
+        filters::parse_boolean(text)
+            .ok_or_else(|| Error::new(ErrorKind::InvalidOperation, hints::UNCLEAR_BOOLEAN))
     });
     let pass = shared_pass.clone();
     environment.add_filter("fromjson", move |value: Value| {

@@ -102,6 +102,14 @@ fn apply_checked_filter(name: &str, state: &State, mut arguments: Vec<Value>) ->
             };
         }
     }
+    // The built-in filter would convert decimal text to a float first.
+    if name == "int"
+        && let Some(argument) = arguments.first_mut()
+        && let Some(integer) =
+            argument.as_str().filter(|text| text.parse::<f64>().is_ok()).and_then(integer_part)
+    {
+        *argument = integer.into();
+    }
     // The built-in filter would return the nearest integer that fits.
     let is_too_large = |value: &Value| {
         !value.is_integer() && f64::try_from(value.clone()).is_ok_and(|float| float.abs() >= i128::MAX as f64)

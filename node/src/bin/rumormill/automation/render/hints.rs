@@ -9,10 +9,13 @@ pub(super) const TEXT_AS_DATA: &str = "the template seems to use text as a boole
      the text \"false\" is true, and text has no fields and no numeric order; add `| fromjson` where it reads that value";
 
 pub(super) const UNCLEAR_BOOLEAN: &str =
-    "`bool` received text other than true, yes, on, 1, false, no, off or 0, and treats it as true";
+    "`bool` received text other than true, yes, on, 1, false, no, off or 0";
 
 pub(super) const ROUNDED_NUMBERS: &str = "the template calculates with a number that has more digits than a 64-bit \
-     float keeps, so all such numbers are rounded; add `| float` where it calculates or compares";
+     float keeps; to accept the rounding, add `| float` where it calculates or compares";
+
+/// The text of the comment with which a template accepts partial listings. Every release renders a comment.
+pub(super) const PARTIAL_DATA_COMMENT: &str = "allow-partial-data";
 
 pub(super) const EMPTY_NAME: &str =
     "has an entry with an empty name, such as a folder from Consul; skip it with `if name`";
@@ -27,6 +30,12 @@ pub(super) fn is_go_template(source: &str) -> bool {
         let is_call = word.chars().all(char::is_alphanumeric) && rest.starts_with(['"', '$']);
         action.starts_with(['.', '$', '/']) || matches!(word, "range" | "with" | "end") || is_call
     })
+}
+
+/// Returns `true` if `source` has the [`PARTIAL_DATA_COMMENT`].
+pub(super) fn allows_partial_data(source: &str) -> bool {
+    let mut comments = source.split("{#").skip(1).filter_map(|rest| rest.split_once("#}"));
+    comments.any(|(comment, _)| comment.trim_matches(['-', '+']).trim() == PARTIAL_DATA_COMMENT)
 }
 
 /// Returns the JSON that a stored string contains, unless that is another string.

@@ -19,9 +19,6 @@ use std::rc::Rc;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Permissions of a new file before the umask is applied, the same as for a shell redirection.
-const NEW_FILE: u32 = 0o666;
-
 const PENDING: &str = "pending";
 
 /// The output file and its commands.
@@ -192,11 +189,10 @@ impl<'a> OutputFile<'a> {
             Some(file) => Some(file.metadata()?.permissions()),
             None => self.permissions.clone(),
         };
-        let Some(permissions) = permissions else {
-            return self.file.write_temporary(text, extension, NEW_FILE);
-        };
         let draft = self.file.write_temporary(text, extension, PRIVATE)?;
-        if !self.file.path().exists() {
+        if let Some(permissions) = permissions
+            && !self.file.path().exists()
+        {
             fs::set_permissions(draft.path(), permissions)?;
         }
         Ok(draft)

@@ -48,6 +48,17 @@ pub(super) struct Entry {
 }
 
 impl Query {
+    /// Makes the render fail if the node sends only a part of the response.
+    pub(super) fn require_complete_response(&self, data: &mut TemplateData) {
+        match self {
+            Self::Key(_) | Self::Node => {}
+            Self::Keys(prefix) => data.require_all_keys(prefix),
+            Self::Service(_) | Self::Services | Self::Members | Self::Owners { .. } => {
+                data.require_whole_cluster()
+            }
+        }
+    }
+
     pub(super) fn run(&self, data: &mut TemplateData) -> Response {
         match self {
             Self::Key(key) => list_entries(data.entry(key)),
@@ -61,7 +72,7 @@ impl Query {
             Self::Members => {
                 read_catalog(data.cluster(), |catalog| catalog.members.iter().map(member_to_json).collect())
             }
-            Self::Node => read_catalog(data.cluster_for_own_member(), |catalog| {
+            Self::Node => read_catalog(data.cluster(), |catalog| {
                 catalog.members.iter().find(|member| member.is_self).map(member_to_json).into()
             }),
             Self::Owners { key, count } => {

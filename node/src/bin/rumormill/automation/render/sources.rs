@@ -3,6 +3,7 @@
 //! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
+use super::hints::PARTIAL_DATA_COMMENT;
 use super::pause::{PauseSwitch, Paused};
 use super::pins::Pins;
 use crate::args::TargetNode;
@@ -19,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
-use tracing::warn;
 
 /// Maximum number of key watches, each of which uses a connection. Above this limit, watches are merged by
 /// shortening their prefixes.
@@ -49,8 +49,10 @@ pub(super) struct TemplateData {
 struct TemplateReads {
     used_keys: UsedKeys,
     has_read_cluster: bool,
-    /// Whether a read of the cluster concerns other nodes too.
-    has_listed_cluster: bool,
+    /// The listed prefixes of which the output needs all keys.
+    complete_prefixes: BTreeSet<String>,
+    /// Whether the output needs the members and services of all nodes.
+    needs_whole_cluster: bool,
     has_read_unloaded_data: bool,
 }
 
@@ -101,7 +103,7 @@ impl TemplateData {
         entries
     }
 
-    pub(super) fn is_loaded(&self, prefix: &str) -> bool {
+    fn is_loaded(&self, prefix: &str) -> bool {
         self.mirror_covering(prefix).is_some()
     }
 
@@ -113,15 +115,19 @@ impl TemplateData {
 
     /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
     pub(super) fn cluster(&mut self) -> Option<&Catalog> {
-        self.reads.has_listed_cluster = true;
-        self.cluster_for_own_member()
-    }
-
-    /// Like [`cluster`](Self::cluster), for a read that concerns no other node.
-    pub(super) fn cluster_for_own_member(&mut self) -> Option<&Catalog> {
         self.reads.has_read_cluster = true;
         self.reads.has_read_unloaded_data |= self.cluster.is_none();
         Some(&self.cluster.as_ref()?.catalog)
+    }
+
+    /// Makes the render fail if the node sends only some of the keys with `prefix`.
+    pub(super) fn require_all_keys(&mut self, prefix: &str) {
+        self.reads.complete_prefixes.insert(prefix.to_owned());
+    }
+
+    /// Makes the render fail if the node knows only itself.
+    pub(super) fn require_whole_cluster(&mut self) {
+        self.reads.needs_whole_cluster = true;
     }
 
     /// Returns a used key or prefix of which the node sends nothing. The node would refuse a watch of it, but not a wider one.
@@ -134,14 +140,16 @@ impl TemplateData {
 
     /// Describes a listing of which the node sends only a part.
     fn describe_partial_listing(&self, reads: &TemplateReads) -> Option<String> {
-        if reads.has_listed_cluster && self.cluster.as_ref().is_some_and(|cluster| cluster.is_partial) {
+        if reads.needs_whole_cluster && self.cluster.as_ref().is_some_and(|cluster| cluster.is_partial) {
             return Some(
                 "a template lists services or members, but the node is a leaf, which knows only itself"
                     .to_owned(),
             );
         }
-        let prefix = reads.used_keys.prefixes.iter().find(|prefix| !self.includes_all(prefix))?;
-        Some(format!("keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant"))
+        let prefix = reads.complete_prefixes.iter().find(|prefix| !self.includes_all(prefix))?;
+        Some(format!(
+            "keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant, so it needs a longer prefix"
+        ))
     }
 
     /// Returns the keys that a template has named, and that the node does not have.
@@ -171,8 +179,6 @@ pub(crate) struct TemplateSources {
     pause_switch: PauseSwitch,
     watches_by_prefix: BTreeMap<String, AbortHandle>,
     watches_cluster: bool,
-    /// Whether the latest render had partial data, which has then been logged.
-    had_partial_data: bool,
     /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
     replaced_entry: Option<EntryView>,
 }
@@ -186,7 +192,6 @@ impl TemplateSources {
             pause_switch: PauseSwitch::default(),
             watches_by_prefix: BTreeMap::new(),
             watches_cluster: false,
-            had_partial_data: false,
             replaced_entry: None,
         }
     }
@@ -344,24 +349,19 @@ impl TemplateSources {
         );
     }
 
-    /// Fails a render that has read a forbidden key, and marks one with a partial listing.
-    fn check_access<T>(&mut self, mut output: anyhow::Result<T>, reads: TemplateReads) -> Rendered<T> {
+    /// Fails a render that has read a forbidden key, or a partial listing that its template does not allow.
+    fn check_access<T>(&self, mut output: anyhow::Result<T>, reads: TemplateReads) -> Rendered<T> {
         let data = self.data.lock();
-        let partial_listing = data.describe_partial_listing(&reads);
         if let Some(name) = data.find_forbidden(&reads.used_keys) {
             output = Err(anyhow!(
                 "a template reads {name:?}, which is outside the token's scope or the leaf's grant; add a prefix for it"
             ));
-        } else if let Some(description) = &partial_listing
-            && !self.had_partial_data
-        {
-            warn!(target: "rumormill::render", "{description}; the output may be incomplete");
+        } else if let Some(description) = data.describe_partial_listing(&reads) {
+            output = Err(anyhow!(
+                "{description}; to render that part anyway, add {{# {PARTIAL_DATA_COMMENT} -#}} to the template"
+            ));
         }
-        self.had_partial_data = partial_listing.is_some();
-        let gaps = DataGaps {
-            has_partial_listing: partial_listing.is_some(),
-            absent_keys: data.absent_keys(&reads.used_keys),
-        };
+        let gaps = DataGaps { absent_keys: data.absent_keys(&reads.used_keys) };
         Rendered { output, used_keys: reads.used_keys, gaps }
     }
 

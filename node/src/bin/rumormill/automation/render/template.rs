@@ -8,9 +8,7 @@ use super::queries::{Query, Read, Reader, Response};
 use super::sources::SharedTemplateData;
 use crate::support::exit::ExitError;
 use crate::support::input;
-use anyhow::Context;
-use rumormill_agent::prefix::{Prefix, wildcard_hint};
-use rumormill_core::store::Key;
+use anyhow::{Context, ensure};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -53,7 +51,8 @@ impl Template {
         variables: &[String],
         data: &SharedTemplateData,
     ) -> anyhow::Result<Self> {
-        let source = str::from_utf8(source).with_context(|| format!("the template {name} is not UTF-8"))?;
+        let source = str::from_utf8(source)
+            .with_context(|| format!("the template {name} is not UTF-8; save it as UTF-8"))?;
         let bundle = BundleContext { revision: revision.to_owned(), variables: variables.to_vec() };
         Ok(Self::new(name.to_owned(), source.to_owned(), Some(bundle), data))
     }
@@ -91,18 +90,16 @@ impl Template {
 }
 
 /// Fails if a template from a bundle would fail on every machine. Prints a warning for each other likely mistake.
-///
-/// Returns `true` if the template may list keys, services or members.
-pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<bool> {
+pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<()> {
+    // UTF-16 without a byte order mark is valid UTF-8, but its tags would not be rendered.
+    ensure!(!source.contains(&0), "the template {name} contains NUL, as UTF-16 does; save it as UTF-8");
     let template = Template::from_bundle(name, source, "", &[], &SharedTemplateData::default())?;
     let mut process = TemplateProcess::default();
     template.compile_in(&mut process)?;
     let outcome = match template.run(Task::Check, &mut process) {
         Ok(outcome) => outcome,
         // The limits of this process can be lower than those of a machine.
-        Err(error) => {
-            Outcome { output: Ok(String::new()), warnings: vec![error.to_string()], has_listing: true }
-        }
+        Err(error) => Outcome { output: Ok(String::new()), warnings: vec![error.to_string()] },
     };
     outcome.output.map_err(ExitError::usage)?;
     for message in outcome.warnings.iter().take(PRINTED_WARNINGS_MAX) {
@@ -111,12 +108,13 @@ pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<bool> {
     if outcome.warnings.len() > PRINTED_WARNINGS_MAX {
         eprintln!("warning: {name} has {} unknown names in total", outcome.warnings.len());
     }
-    Ok(outcome.has_listing)
+    Ok(())
 }
 
 /// Returns a reader of `data` that logs the likely mistakes in the queries of the template `source`.
 fn reader(source: &str, data: SharedTemplateData) -> Reader {
     let filters_entries = source.contains("items if ") || source.contains("items() if ");
+    let allows_partial_data = hints::allows_partial_data(source);
     let warnings = Warnings::default();
     Arc::new(move |Read { query, is_recorded }| {
         let run = || query.run(&mut data.lock());
@@ -124,7 +122,10 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
             return Arc::new(data.without_recording(run));
         }
         let response = run();
-        if let Some(message) = find_mistake(&query, &response, &data, filters_entries)
+        if !allows_partial_data {
+            query.require_complete_response(&mut data.lock());
+        }
+        if let Some(message) = find_mistake(&query, &response, filters_entries)
             && warnings.insert(&message)
         {
             warn!(target: "rumormill::render", "{message}");
@@ -133,24 +134,9 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
     })
 }
 
-fn find_mistake(
-    query: &Query,
-    response: &Response,
-    data: &SharedTemplateData,
-    filters_entries: bool,
-) -> Option<String> {
+fn find_mistake(query: &Query, response: &Response, filters_entries: bool) -> Option<String> {
     match (query, response) {
-        (Query::Key(key), _) => {
-            let error = Key::new(key.as_str()).err()?;
-            Some(format!("the key '{}' cannot exist: {error}", key.escape_debug()))
-        }
         (Query::Keys(prefix), _) => {
-            if let Err(error) = Prefix::new(prefix.as_str()) {
-                return Some(error.to_string());
-            }
-            if response.entries().is_empty() && data.lock().is_loaded(prefix) {
-                return wildcard_hint(prefix.as_str());
-            }
             let has_empty_name = response.entries().first().is_some_and(|entry| entry.key == *prefix);
             (has_empty_name && !filters_entries).then(|| format!("keys({prefix:?}) {}", hints::EMPTY_NAME))
         }

@@ -91,21 +91,30 @@ fn parse(text: &str) -> Result<ConsulExport, String> {
         let key = &entry.key;
         let bytes = decode_base64(entry.value_base64.as_deref().unwrap_or_default());
         let bytes = bytes.ok_or_else(|| format!("the value of {key:?} is not Base64"))?;
-        let earlier = match to_backup_line(&entry, &bytes) {
-            Ok(line) => {
-                export.warnings.extend(entry.warnings(&bytes));
-                lines.insert(key.clone(), line)
-            }
+        // The field may be a misspelt `value`.
+        if let Some(name) = entry.unknown_names().next()
+            && entry.value_base64.is_none()
+        {
+            return Err(format!("{key:?} has no value, but the unknown field {name:?}"));
+        }
+        let line = match to_backup_line(&entry, &bytes) {
+            Ok(line) => line,
             Err(reason) => {
                 export.unsupported_keys.push(UnsupportedKey { key: key.clone(), reason });
                 continue;
             }
         };
-        if earlier.is_some() {
-            export.warnings.push(format!("the key {key:?} occurs more than once; using its last value"));
+        export.warnings.extend(entry.warnings(&bytes));
+        if let Some((earlier_number, earlier)) = lines.get(key)
+            && *earlier != line
+        {
+            return Err(format!(
+                "entry {earlier_number} and entry {number} have different values of {key:?}, so remove one of them"
+            ));
         }
+        lines.insert(key.clone(), (number, line));
     }
-    export.lines = lines.into_values().collect();
+    export.lines = lines.into_values().map(|(_, line)| line).collect();
     Ok(export)
 }
 
@@ -116,6 +125,10 @@ fn parse_entry(fields: Fields) -> serde_json::Result<ConsulEntry> {
 }
 
 impl ConsulEntry {
+    fn unknown_names(&self) -> impl Iterator<Item = &String> {
+        self.unknown_fields.keys().filter(|name| !LISTING_FIELDS.contains(&name.as_str()))
+    }
+
     /// Describes the parts of the entry that are dropped, or that are probably mistakes.
     fn warnings(&self, bytes: &[u8]) -> Vec<String> {
         let key = &self.key;
@@ -123,7 +136,7 @@ impl ConsulEntry {
         if self.flags.is_some_and(|flags| flags != 0) {
             warnings.push(format!("dropping the flags of {key:?}; Consul clients will read them as 0"));
         }
-        for name in self.unknown_fields.keys().filter(|name| !LISTING_FIELDS.contains(&name.as_str())) {
+        for name in self.unknown_names() {
             warnings.push(format!("ignoring the unknown field {name:?} of {key:?}"));
         }
         match &self.value_base64 {

@@ -1,6 +1,7 @@
 //! The file that `backup --output` writes. It replaces the previous backup only once it is complete.
 
 use super::source::Source;
+use crate::support::connect::count_with_noun;
 use crate::support::locked_file::resolve_replaceable_file;
 use anyhow::{Context, anyhow, bail, ensure};
 use rumormill_node::draft::{Draft, PRIVATE};
@@ -30,20 +31,36 @@ impl BackupFile {
         self.file.write_all(lines.as_bytes()).context("failed to write the file")
     }
 
-    /// Fails if the file that would be replaced has more than `key_count` keys, or may have.
-    pub(super) fn require_no_larger_predecessor(&self, key_count: u64) -> anyhow::Result<()> {
+    /// Fails if the previous file has, or may have, over twice as many keys without a TTL, or a key outside the `prefixes` of the
+    /// new backup. A scheduled backup of a cluster that has lost its data would otherwise destroy the only copy.
+    pub(super) fn require_no_mass_loss(
+        &self,
+        permanent_key_count: u64,
+        prefixes: &[String],
+    ) -> anyhow::Result<()> {
         if !self.has_predecessor() {
             return Ok(());
         }
-        let reason = match Source::read(&self.target, true) {
-            Ok(previous) if previous.backup.keys.len() as u64 <= key_count => return Ok(()),
-            Ok(previous) => format!("has {} keys instead of {key_count}", previous.backup.keys.len()),
-            Err(_) => "cannot be compared with this backup".to_owned(),
-        };
-        bail!(
-            "the node started empty and has not met its cluster, so the previous file was kept, which {reason}; use another \
-             node with --url, or --force to replace the file"
-        )
+        let previous = Source::read(&self.target, true).map_err(|why| {
+            anyhow!(
+                "the previous file was kept, because it is not a readable backup ({why}); --force replaces it"
+            )
+        })?;
+        let mut names = previous.backup.keys.iter().map(|key| key.name());
+        if let Some(name) = names.find(|name| !prefixes.iter().any(|prefix| name.starts_with(prefix))) {
+            bail!(
+                "the previous file was kept, because its key '{name}' is outside the prefix or the token's scope; choose another \
+                 file, or pass --force to replace it"
+            );
+        }
+        let previous_count = previous.backup.keys.iter().filter(|key| key.is_permanent()).count() as u64;
+        ensure!(
+            previous_count <= 2 * permanent_key_count,
+            "the previous file was kept, because it has {} without a TTL, and the node has {permanent_key_count}; if the cluster \
+             has lost its data, restore that file; otherwise --force replaces it",
+            count_with_noun(previous_count, "key")
+        );
+        Ok(())
     }
 
     fn has_predecessor(&self) -> bool {

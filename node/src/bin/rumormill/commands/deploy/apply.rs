@@ -1,11 +1,11 @@
 //! `rumormill deploy apply`: previews a deployment, starts it, and follows first the canaries and then the fleet.
 
 use super::deployed::{self, Deployed};
-use super::directory::{Chunked, Packed, format_paths, is_within};
+use super::directory::{Chunked, Packed};
 use super::status::{deployment_path, format_count, format_machines};
 use super::wait::WaitError;
 use super::{directory, wait};
-use crate::args::DeployApplyArgs;
+use crate::args::{DeployApplyArgs, FailureLimit, PackingArgs};
 use crate::commands::rollout::{describe, follow};
 use crate::support::advice::with_flags;
 use crate::support::chunks::RemoteChunks;
@@ -13,7 +13,7 @@ use crate::support::connect::{client, count_with_noun, explain_deploy_error, pri
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow};
 use hyper::Method;
 use rumormill_api::chunks::PlannedUpload;
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart, FileDiff};
@@ -62,11 +62,10 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     let start = send(key, &request, &client).await?;
     let deployed = deployed::fetch(key, &packed, &client).await?;
     let has_predecessor = matches!(deployed, Deployed::Bundle(_));
-    let files = changed_files(deployed, &packed, args.packing.allow_incomplete)?;
+    let files = changed_files(deployed, &packed, &args.packing)?;
     for warning in &start.warnings {
         eprintln!("warning: {}", with_flags(warning));
     }
-    warn_of_listings_on_leaves(key, &packed.listing_templates, &client).await?;
     let preview = format_preview(&start, &files, &packed, args);
     let files = files.into_iter().map(|file| file.path).collect();
     let mut outcome = Outcome { start, committed: Some(false), files, machines: Vec::new() };
@@ -107,26 +106,6 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
         print(&format!("{}{outlook}\n{unconfirmed}", format_count(&outcome.machines)))?;
     }
     result
-}
-
-/// Warns if leaves will render templates that list data, because a canary's output then differs from theirs.
-async fn warn_of_listings_on_leaves(key: &str, templates: &[String], client: &Client) -> anyhow::Result<()> {
-    if templates.is_empty() {
-        return Ok(());
-    }
-    let view: DeploymentView = match client.get(&deployment_path(key)).await {
-        Ok(view) => view,
-        Err(ClientError::Refused(problem)) if problem.status == 404 => return Ok(()),
-        Err(error) => return Err(explain_deploy_error(error)),
-    };
-    if view.machines.iter().any(|machine| machine.is_leaf) {
-        eprintln!(
-            "warning: leaves use this key, and these templates list keys, services or members: {}; a leaf lists only \
-             itself, its own services and the registers in its grant",
-            format_paths(templates)
-        );
-    }
-    Ok(())
 }
 
 /// Prints each warning of the inventory once.
@@ -245,14 +224,12 @@ fn dry_run_request(packed: &Packed, args: &DeployApplyArgs) -> DeployRequest {
     request.repair = args.repair;
     request.no_canaries = args.no_canaries;
     request.try_keys = args.try_keys;
-    request.max_failures = args.max_failures;
+    match args.max_failures {
+        FailureLimit::Count(count) => request.max_failures = Some(count),
+        FailureLimit::Unlimited => request.no_failure_limit = true,
+    }
     request.dry_run = true;
     request
-}
-
-fn has_new_fields(request: &DeployRequest) -> bool {
-    let has_marks = !request.private.is_empty() || !request.literal.is_empty();
-    has_marks || request.repair || request.no_canaries || request.try_keys || request.max_failures.is_some()
 }
 
 async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Result<DeployStart> {
@@ -262,13 +239,9 @@ async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Re
             "{error}. If no canary can be made ready, --no-canaries commits immediately, and each machine still \
              tests the bundle"
         ),
-        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" && request.upload.is_some() => {
-            anyhow!("this node does not support bundles of this size; upgrade the node to 0.5.0 or later")
+        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" => {
+            anyhow!("this node does not support the bundle or its options ({error}); upgrade the node, or use another one")
         }
-        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" && has_new_fields(request) => anyhow!(
-            "this node does not support --private, --literal, --repair, --no-canaries, --try-keys and --max-failures; \
-             upgrade the node to 0.5.0 or later"
-        ),
         ClientError::Refused(problem) if problem.status != 504 => explain_deploy_error(error),
         _ if request.dry_run => explain_deploy_error(error),
         _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {argument}`", argument = operand(&key)),
@@ -284,21 +257,12 @@ async fn upload(key: &str, chunked: &Chunked, client: &Client) -> anyhow::Result
 }
 
 /// Compares the files, without their lines.
-fn changed_files(
-    deployed: Deployed,
-    packed: &Packed,
-    allows_incomplete: bool,
-) -> anyhow::Result<Vec<FileDiff>> {
+fn changed_files(deployed: Deployed, packed: &Packed, args: &PackingArgs) -> anyhow::Result<Vec<FileDiff>> {
     let base = match deployed {
         Deployed::Bundle(files) => files,
         // The dry run has accepted the replacement of another value.
         Deployed::Absent | Deployed::Other => Files::default(),
         Deployed::Incomplete => {
-            ensure!(
-                allows_incomplete || packed.missing.is_empty(),
-                "the checkout is incomplete, and the node lacks chunks of the deployed bundle, so the deployment may delete \
-                 files; complete the checkout, or pass --allow-incomplete"
-            );
             eprintln!(
                 "warning: the node lacks chunks of the deployed bundle, so all files are listed as added"
             );
@@ -306,25 +270,8 @@ fn changed_files(
         }
     };
     let comparison = packed.files().compare_with(&base, 0)?;
-    if !allows_incomplete {
-        require_no_accidental_removal(&comparison.diff.files, packed)?;
-    }
-    directory::warn_of_lost_privacy(&comparison.exposed_paths);
+    directory::require_no_lost_privacy(&comparison.exposed_paths, args)?;
     Ok(comparison.diff.files)
-}
-
-/// Fails if a deployed file would be removed only because the checkout lacks it.
-fn require_no_accidental_removal(files: &[FileDiff], packed: &Packed) -> anyhow::Result<()> {
-    let removed = files.iter().filter(|file| file.change == "removed").map(|file| &file.path);
-    let lost: Vec<_> =
-        removed.filter(|path| packed.missing.iter().any(|missing| is_within(path, missing))).collect();
-    ensure!(
-        lost.is_empty(),
-        "the checkout is incomplete, so the deployment would delete {} from every machine; complete it with `git \
-         submodule update --init --recursive` or `git sparse-checkout disable`, or pass --allow-incomplete to delete them",
-        format_paths(lost)
-    );
-    Ok(())
 }
 
 fn format_preview(

@@ -1,4 +1,4 @@
-//! Packs a directory, and warns of each way in which the bundle may differ from the operator's intent.
+//! Packs a directory, unless the bundle would expose a file or differ from the repository.
 
 mod git;
 mod filters;
@@ -31,12 +31,8 @@ pub(super) struct Packed {
     pub(super) archive: String,
     /// `None` if the archive fits into the bundle.
     pub(super) chunked: Option<Chunked>,
-    /// The submodules and files that git tracks, but that the checkout lacks.
-    pub(super) missing: Vec<String>,
     /// The start of the commit's ID, with `--commit`.
     pub(super) revision: Option<String>,
-    /// The templates that list keys, services or members.
-    pub(super) listing_templates: Vec<String>,
 }
 
 pub(super) struct Chunked {
@@ -48,7 +44,12 @@ pub(super) struct Chunked {
 /// The files of a working tree or a commit, without marks.
 struct Source {
     entries: BTreeMap<String, Entry>,
+    /// The submodules and files that git tracks, but that the checkout lacks.
     missing: Vec<String>,
+    /// The tracked files that an ignore rule matches.
+    ignored: Vec<String>,
+    /// The files whose filter is not configured.
+    unfiltered: Vec<String>,
 }
 
 impl Packed {
@@ -62,8 +63,11 @@ impl Packed {
     }
 }
 
-pub(super) fn warn_of_lost_privacy(exposed_paths: &[String]) {
-    warn("these deployed files will no longer be private", exposed_paths, "repeat --private to keep them so");
+/// Fails if a deployed private file would lose its mark, and `--public` does not match it.
+pub(super) fn require_no_lost_privacy(exposed_paths: &[String], args: &PackingArgs) -> anyhow::Result<()> {
+    let unintended: Vec<_> = exposed_paths.iter().filter(|path| !is_public(path, args)).cloned().collect();
+    let advice = "repeat --private to keep them so, or pass --public for them";
+    refuse("these deployed files would no longer be private", &unintended, advice).map_err(ExitError::usage)
 }
 
 pub(super) fn pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed> {
@@ -72,11 +76,11 @@ pub(super) fn pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packe
 }
 
 /// Returns `true` if `path` is `other`, or is below it.
-pub(super) fn is_within(path: &str, other: &str) -> bool {
+fn is_within(path: &str, other: &str) -> bool {
     Path::new(path).starts_with(other)
 }
 
-pub(super) fn format_paths<'a>(paths: impl IntoIterator<Item = &'a String>) -> String {
+fn format_paths<'a>(paths: impl IntoIterator<Item = &'a String>) -> String {
     let mut names: Vec<_> = paths.into_iter().map(|path| format!("{path:?}")).collect();
     if names.len() > PATHS_SHOWN_MAX {
         let omitted = names.split_off(PATHS_SHOWN_MAX);
@@ -87,19 +91,23 @@ pub(super) fn format_paths<'a>(paths: impl IntoIterator<Item = &'a String>) -> S
 
 fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed> {
     let mut revision = None;
-    let Source { mut entries, missing } = match &args.commit {
+    let source = match &args.commit {
         Some(reference) => {
             let commit = commit::Commit::resolve(directory, reference)?;
             revision = Some(commit.id.chars().take(REVISION_DIGITS).collect());
             commit.read(&args.exclude)?
         }
-        None => working_tree::read(directory, &args.exclude)?,
+        None => working_tree::read(directory, args)?,
     };
-    warn(
-        "the checkout is incomplete, so the bundle lacks these submodules or files",
-        &missing,
-        "run `git submodule update --init --recursive` or `git sparse-checkout disable`",
-    );
+    refuse(
+        "an ignore rule matches these tracked files",
+        &source.ignored,
+        "change the rule to deploy them, or pass --exclude to omit them",
+    )?;
+    if !args.allow_incomplete {
+        require_complete_files(&source)?;
+    }
+    let mut entries = source.entries;
     ensure!(!entries.is_empty(), "it has no files, or all of them are ignored");
     for entry in entries.values_mut() {
         if let Entry::Link { target } = entry {
@@ -109,34 +117,22 @@ fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed>
     mark_files(&mut entries, args)?;
     warn_of_unused_patterns(args);
     let contents = Contents::new(entries)?;
-    warn_of_lfs_pointers(&contents);
-    let mut listing_templates = Vec::new();
     for (path, source) in contents.templates() {
-        let has_listing = check_syntax(path, source).map_err(|error| {
+        check_syntax(path, source).map_err(|error| {
             anyhow!(
                 "{error:#}\nIf {path:?} is a template for another program, keep it unchanged with --literal and its path, \
                  or all templates with --literal '*.j2'"
             )
         })?;
-        if has_listing {
-            listing_templates.push(path.to_owned());
-        }
     }
-    warn_of_unmarked_private_files(&contents, directory);
+    require_marks_of_private_files(&contents, directory, args)?;
     match contents.pack() {
-        Ok(archive) => Ok(Packed { contents, archive, chunked: None, missing, revision, listing_templates }),
+        Ok(archive) => Ok(Packed { contents, archive, chunked: None, revision }),
         Err(ArchiveError::TooLarge { .. } | ArchiveError::TooManyFiles { .. }) => {
             let (manifest, chunks) = contents.pack_in_chunks()?;
             let digest = Files::Unpacked(contents.clone()).outline()?.digest();
             let chunked = Some(Chunked { manifest, chunks, digest });
-            Ok(Packed {
-                contents,
-                archive: manifest.to_string(),
-                chunked,
-                missing,
-                revision,
-                listing_templates,
-            })
+            Ok(Packed { contents, archive: manifest.to_string(), chunked, revision })
         }
         Err(error) => Err(error.into()),
     }
@@ -155,14 +151,8 @@ fn normalize_link_target(target: &str) -> String {
 
 fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyhow::Result<()> {
     let mut unused: Vec<&Glob> = args.private.iter().collect();
-    let mut links = Vec::new();
-    for (path, entry) in entries {
-        let Entry::File { marks, .. } = entry else {
-            if matches_any(&args.private, path, false) {
-                links.push(path.clone());
-            }
-            continue;
-        };
+    for (path, entry) in entries.iter_mut() {
+        let Entry::File { marks, .. } = entry else { continue };
         marks.is_literal = path.ends_with(TEMPLATE_SUFFIX) && matches_any(&args.literal, path, false);
         // A pattern can name a template or its output.
         let output = path.strip_suffix(TEMPLATE_SUFFIX).filter(|_| !marks.is_literal).unwrap_or(path);
@@ -177,8 +167,45 @@ fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyh
         "--private {} matches no regular file of the bundle; correct or remove the pattern",
         format_paths(unused.iter().map(|glob| &glob.text))
     );
-    warn("--private has no effect on these links", &links, "make sure that it matches their targets");
-    Ok(())
+    require_private_targets(entries, args)
+}
+
+/// Fails if `--private` matches a link, but not the files to which it points. A link has no permissions of its own.
+fn require_private_targets(entries: &BTreeMap<String, Entry>, args: &PackingArgs) -> anyhow::Result<()> {
+    let is_private =
+        |path: &String, entry: &Entry| entry.marks().is_private || matches_any(&args.private, path, false);
+    let mut exposed = Vec::new();
+    for (link, entry) in entries {
+        let Entry::Link { target } = entry else { continue };
+        if is_private(link, entry) {
+            let target = resolve_link(link, target);
+            let within = entries.iter().filter(|(path, _)| is_within(path, &target));
+            exposed.extend(
+                within.filter(|(path, entry)| !is_private(path, entry)).map(|(path, _)| path.clone()),
+            );
+        }
+    }
+    refuse(
+        "--private matches links to these files, but not the files",
+        &exposed,
+        "pass --private for them too",
+    )
+}
+
+/// Returns the path of a link's target within the bundle.
+fn resolve_link(link: &str, target: &str) -> String {
+    let mut names: Vec<&str> = link.split('/').collect();
+    names.pop();
+    for name in target.split('/') {
+        match name {
+            "" | "." => {}
+            ".." => {
+                names.pop();
+            }
+            name => names.push(name),
+        }
+    }
+    names.join("/")
 }
 
 fn warn_of_unused_patterns(args: &PackingArgs) {
@@ -190,34 +217,62 @@ fn warn_of_unused_patterns(args: &PackingArgs) {
     }
 }
 
-fn warn_of_lfs_pointers(contents: &Contents) {
-    let pointers =
-        contents.entries().iter().filter(|(_, entry)| entry.bytes().starts_with(LFS_POINTER_START));
-    let paths: Vec<_> = pointers.map(|(path, _)| path.clone()).collect();
-    warn(
-        "the bundle has Git LFS pointers instead of these files",
-        &paths,
-        "install git-lfs, and run `git lfs pull`",
-    );
+fn require_complete_files(source: &Source) -> anyhow::Result<()> {
+    refuse(
+        "the checkout lacks these submodules or files",
+        &source.missing,
+        "run `git submodule update --init --recursive` or `git sparse-checkout disable`, or pass --allow-incomplete to \
+         omit them, which deletes deployed ones",
+    )?;
+    let pointers = source.entries.iter().filter(|(_, entry)| entry.bytes().starts_with(LFS_POINTER_START));
+    refuse(
+        "these files are Git LFS pointers",
+        &pointers.map(|(path, _)| path.clone()).collect::<Vec<_>>(),
+        "install git-lfs and run `git lfs pull`, or pass --allow-incomplete to deploy the pointers",
+    )?;
+    refuse(
+        "the git filter of these files is not configured",
+        &source.unfiltered,
+        "set it up, for example with `git-crypt unlock`, or pass --allow-incomplete to deploy them as git stores them",
+    )
 }
 
-fn warn_of_unmarked_private_files(contents: &Contents, directory: &Path) {
+/// Fails if other users cannot read a file here, but could on the machines.
+fn require_marks_of_private_files(
+    contents: &Contents,
+    directory: &Path,
+    args: &PackingArgs,
+) -> anyhow::Result<()> {
     let mut exposed = Vec::new();
     for (path, entry) in contents.entries() {
         // A commit has no such permissions, so the working tree is consulted for it too.
         if let Ok(metadata) = directory.join(path).symlink_metadata()
             && metadata.is_file()
-            && mode_of(&metadata) & 0o004 == 0
+            && (mode_of(&metadata) & 0o004 == 0 || is_in_private_directory(directory, path))
             && !entry.marks().is_private
+            && !is_public(path, args)
         {
             exposed.push(path.clone());
         }
     }
-    warn(
-        "these files are private here, but will get the `--mode` of `sync`, which is 644 by default",
+    refuse(
+        "these files are private here, but every user of the machines could read them",
         &exposed,
-        "pass --private or --exclude for them",
-    );
+        "pass --private, --exclude or --public for them, or --public '*' if the cause is a strict umask",
+    )
+}
+
+/// Returns `true` if other users cannot enter a directory of `path`. The mode of `root` is ignored, because that is often a home
+/// or a temporary directory.
+fn is_in_private_directory(root: &Path, path: &str) -> bool {
+    let mut directories = path.match_indices('/').map(|(end, _)| root.join(&path[..end]));
+    directories.any(|directory| directory.metadata().is_ok_and(|metadata| mode_of(&metadata) & 0o001 == 0))
+}
+
+/// Returns `true` if `--public` matches a file, or the output of a template.
+fn is_public(path: &str, args: &PackingArgs) -> bool {
+    let output = path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(path);
+    matches_any(&args.public, path, false) || matches_any(&args.public, output, false)
 }
 
 fn matches_any(globs: &[Glob], path: impl AsRef<Path>, is_directory: bool) -> bool {
@@ -231,6 +286,8 @@ fn warn(problem: &str, paths: &[String], advice: &str) {
     }
 }
 
-fn warn_of_omitted_tracked_file(path: &str) {
-    eprintln!("warning: the bundle omits the tracked file {path:?}, because an ignore rule matches it");
+/// Fails, unless there are no paths.
+fn refuse(problem: &str, paths: &[String], advice: &str) -> anyhow::Result<()> {
+    ensure!(paths.is_empty(), "{problem}: {}; {advice}", format_paths(paths));
+    Ok(())
 }

@@ -128,8 +128,8 @@ fn format_preview(key: &str, rollback: &BundleRollbackView, files: &[FileDiff]) 
         text += "there are no canaries, and machines that have passed this version switch immediately\n";
     }
     if rollback.is_unfinished {
-        text += "warning: this version was replaced before it had reached all machines, and the others will try it without a \
-                 limit on failures; --to selects another one\n";
+        text +=
+            "this version had not reached all machines, and the others try it under its limit on failures\n";
     }
     text += &format_machines("these hand edits are replaced", &rollback.modified);
     text += &format_machines(

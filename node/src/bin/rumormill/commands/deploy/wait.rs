@@ -34,7 +34,7 @@ pub(super) enum WaitError {
     Timeout { limit: Duration, progress: String },
     #[error("{rejected} of {} machines rejected it: {}", MachineView::count(.machines), format_progress(.machines))]
     Rejected { rejected: usize, machines: Vec<MachineView> },
-    #[error("--max-failures has halted it: {}", format_progress(.machines))]
+    #[error("its failure limit has halted it: {}", format_progress(.machines))]
     Halted { machines: Vec<MachineView> },
 }
 

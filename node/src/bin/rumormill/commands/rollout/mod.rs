@@ -44,22 +44,20 @@ async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyh
     report_abort(&rollout, target)
 }
 
-/// Prints the response to an abort, and warns if the abort is unconfirmed.
+/// Prints the response to an abort. Fails if the abort is unconfirmed.
 pub(super) fn report_abort(rollout: &RolloutView, target: &TargetNode) -> anyhow::Result<()> {
     let key = &rollout.key;
-    let is_confirmed = rollout.abort_confirmed == Some(true);
-    if !is_confirmed {
-        eprintln!(
-            "warning: no other node has confirmed the abort, so the rollout may continue and commit; \
-             run `rumormill rollout abort {argument}` on another node",
-            argument = operand(&key)
-        );
-    }
     if target.json {
-        return print_json(rollout);
+        print_json(rollout)?;
     }
-    if !is_confirmed {
-        return print(&format!("aborted the rollout of {key} on this node\n"));
+    anyhow::ensure!(
+        rollout.abort_confirmed == Some(true),
+        "aborted the rollout of {key} on this node, but no other node has confirmed the abort, so the rollout may continue \
+         and commit; run `rumormill rollout abort {argument}` on another node",
+        argument = operand(&key)
+    );
+    if target.json {
+        return Ok(());
     }
     print(&format!("aborted the rollout of {key}; its participants restore the stable value\n"))
 }

@@ -160,7 +160,8 @@ impl Fleet {
 
     async fn start_machine(&mut self, index: usize) -> anyhow::Result<()> {
         let builder = self.cluster.builder(index).faults(self.cluster.network.clone());
-        let mut builder = builder.outbound_only(index == OUTBOUND_ONLY);
+        let mut builder =
+            builder.outbound_only(index == OUTBOUND_ONLY).found_cluster(self.machines.is_empty());
         for (_, hub) in self.machines.range(..OUTBOUND_ONLY) {
             builder = builder.join(hub.node.url());
         }

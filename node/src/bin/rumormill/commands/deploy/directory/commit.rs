@@ -2,7 +2,7 @@
 
 use super::filters::{self, Filter};
 use super::git::{self, LINK_MODE, SUBMODULE_MODE};
-use super::{Source, matches_any, warn_of_omitted_tracked_file};
+use super::{Source, matches_any};
 use crate::args::Glob;
 use anyhow::{Context, ensure};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
@@ -35,11 +35,12 @@ struct Object {
 /// Objects by their paths in the bundle.
 type Objects = BTreeMap<String, Object>;
 
-/// The objects to pack from each repository, and the paths of the submodules that are unavailable.
+/// The objects to pack from each repository, and the paths that are unavailable or ignored.
 #[derive(Default)]
 struct Listing {
     commits: Vec<(Commit, Objects)>,
     missing: Vec<String>,
+    ignored: Vec<String>,
 }
 
 /// The ignore files of a commit, by their directories.
@@ -70,6 +71,7 @@ impl Commit {
         let mut sizes = all.map(|(path, object)| (path.clone(), object.size)).collect();
         Limits::CHUNKED.check(&sizes)?;
         let mut entries = BTreeMap::new();
+        let mut unfiltered = Vec::new();
         for (commit, mut files) in listing.commits {
             let links: Objects = files.extract_if(.., |_, object| object.mode == LINK_MODE).collect();
             let targets = commit.read_blobs(links.values())?;
@@ -77,16 +79,18 @@ impl Commit {
                 let target = String::from_utf8(target).with_context(|| format!("failed to read {path:?}"))?;
                 entries.insert(path, Entry::Link { target });
             }
-            entries.extend(commit.read_files(&files, &mut sizes)?);
+            entries.extend(commit.read_files(&files, &mut sizes, &mut unfiltered)?);
         }
-        Ok(Source { entries, missing: listing.missing })
+        Ok(Source { entries, missing: listing.missing, ignored: listing.ignored, unfiltered })
     }
 
-    /// Reads files with the conversions that their attributes require, and corrects their `sizes`.
+    /// Reads files with the conversions that their attributes require, and corrects their `sizes`. Adds the files whose
+    /// filter is not configured to `unfiltered`.
     fn read_files(
         &self,
         files: &Objects,
         sizes: &mut BTreeMap<String, u64>,
+        unfiltered: &mut Vec<String>,
     ) -> anyhow::Result<BTreeMap<String, Entry>> {
         // An older git ignores this setting, and reads the attributes of the working tree.
         let attributes = format!("attr.tree={}", self.id);
@@ -96,9 +100,9 @@ impl Commit {
         let paths = files.values().map(|object| &object.path);
         // `check-attr` demands a working tree, also in a hook that runs in `.git`.
         let filters = filters::find(paths, &self.repository, &["-c", &attributes, "--work-tree=."])?;
-        let unfiltered =
+        let without_filter =
             files.iter().filter(|(_, object)| filters.get(&object.path) == Some(&Filter::Missing));
-        filters::warn_of_missing(&unfiltered.map(|(path, _)| path.clone()).collect::<Vec<_>>());
+        unfiltered.extend(without_filter.map(|(path, _)| path.clone()));
 
         // The output of a filter can have any size, so the limits apply after each such file. A batch cannot name every path.
         let is_separate = |object: &Object| {
@@ -149,7 +153,7 @@ impl Commit {
                 continue;
             }
             if rules.ignores(&object, Path::new(&self.directory)) {
-                warn_of_omitted_tracked_file(&path);
+                listing.ignored.push(path);
             } else if !is_submodule {
                 ensure!(!path.contains(char::REPLACEMENT_CHARACTER), "the path {path:?} is not UTF-8");
                 included.insert(path, object);

@@ -1,6 +1,6 @@
 //! Finds the files that git stores through a filter, as git-crypt and Git LFS do.
 
-use super::{git, warn};
+use super::git;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -33,12 +33,4 @@ pub(super) fn find<'a>(
         filters.insert(path.to_owned(), if is_configured { Filter::Configured } else { Filter::Missing });
     }
     Ok(filters)
-}
-
-pub(super) fn warn_of_missing(paths: &[String]) {
-    warn(
-        "the git filter of these files is not configured, so the bundle may have their stored form",
-        paths,
-        "set it up, for example with `git-crypt unlock`",
-    );
 }

@@ -71,8 +71,7 @@ pub(super) fn is_checked_out(directory: &Path) -> bool {
 
 fn run(directory: &Path, args: &[&str], input: &str) -> anyhow::Result<Output> {
     let mut command = Command::new("git");
-    // The user's global ignore file would differ between machines.
-    command.args(["--no-optional-locks", "-c", "core.excludesFile=/dev/null"]);
+    command.arg("--no-optional-locks");
     // Git sets these variables for hooks. They would override the repository that contains the directory.
     for name in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"] {
         command.env_remove(name);

@@ -3,32 +3,30 @@
 //! The crate works without git, but reads some rules differently. Either one may be what keeps a secret out of the bundle.
 
 use super::checkout::Checkout;
-use super::{Source, filters, is_within, matches_any, warn, warn_of_omitted_tracked_file};
-use crate::args::Glob;
+use super::{Source, is_within, matches_any, warn};
+use crate::args::{Glob, PackingArgs};
 use crate::os::files::mode_of;
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use ignore::WalkBuilder;
 use rumormill_node::archive::{Entry, Limits, Marks};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{MAIN_SEPARATOR, Path};
 
-pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Source> {
+pub(super) fn read(directory: &Path, args: &PackingArgs) -> anyhow::Result<Source> {
+    let exclusions = &args.exclude;
     let root = directory.canonicalize()?;
     ensure!(root.is_dir(), "it is not a directory");
-    let is_in_repository = root.ancestors().any(|directory| directory.join(".git").exists());
-    let checkout = if is_in_repository { read_checkout(&root) } else { None };
+    let git_path = root.ancestors().map(|directory| directory.join(".git")).find(|path| path.exists());
+    let is_in_repository = git_path.is_some();
+    // A `.git` directory without `HEAD` only bounds the ignore rules.
+    let has_checkout = git_path.is_some_and(|path| path.is_file() || path.join("HEAD").exists());
+    let checkout = if has_checkout { read_checkout(&root, args.allow_incomplete)? } else { None };
     let has_git_rules = checkout.as_ref().is_some_and(|checkout| !checkout.is_ignored);
     let mut checkout = checkout.unwrap_or_else(|| Checkout::without_git(&root));
 
     let mut sizes = list_files(&root, exclusions, is_in_repository, has_git_rules)?;
-    let ignored: Vec<_> =
-        sizes.extract_if(.., |path, _| checkout.ignores(path)).map(|(path, _)| path).collect();
-    warn(
-        "the bundle omits these files, because git ignores them",
-        &ignored,
-        "releases before 0.5.0 deployed them, so run `git add --force` for any that machines need",
-    );
+    sizes.retain(|path, _| !checkout.ignores(path));
     Limits::CHUNKED.check(&sizes)?;
 
     let is_wanted = |path: &String| !matches_any(exclusions, path.trim_end_matches('/'), path.ends_with('/'));
@@ -37,8 +35,9 @@ pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Sour
     checkout.untracked.retain(is_wanted);
     checkout.missing.retain(is_wanted);
     checkout.unfiltered.retain(|path| sizes.contains_key(path));
-    filters::warn_of_missing(&checkout.unfiltered);
-    warn_of_differences(&checkout, &sizes, &root);
+    checkout.tracked.retain(|path| !sizes.contains_key(path) && root.join(path).is_file());
+    let ignored = checkout.tracked.iter().cloned().collect();
+    warn_of_differences(&checkout, &sizes);
 
     let mut entries = BTreeMap::new();
     for path in sizes.into_keys() {
@@ -46,15 +45,17 @@ pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Sour
         let entry = entry.with_context(|| format!("failed to read {path:?}"))?;
         entries.insert(path, entry);
     }
-    Ok(Source { entries, missing: checkout.missing })
+    Ok(Source { entries, missing: checkout.missing, ignored, unfiltered: checkout.unfiltered })
 }
 
-fn read_checkout(root: &Path) -> Option<Checkout> {
-    let checkout = Checkout::read(root);
-    if let Err(error) = &checkout {
-        eprintln!("warning: failed to check whether the checkout is complete and committed: {error:#}");
+fn read_checkout(root: &Path, allows_incomplete: bool) -> anyhow::Result<Option<Checkout>> {
+    match Checkout::read(root) {
+        Ok(checkout) => Ok(Some(checkout)),
+        Err(_) if allows_incomplete => Ok(None),
+        Err(error) => bail!(
+            "failed to check whether the checkout is complete: {error:#}; correct that, or pass --allow-incomplete"
+        ),
     }
-    checkout.ok()
 }
 
 /// Returns the size of each file by its relative path.
@@ -65,10 +66,11 @@ fn list_files(
     has_git_rules: bool,
 ) -> anyhow::Result<BTreeMap<String, u64>> {
     let mut walk = WalkBuilder::new(root);
-    // Ignore rules from outside the repository would differ between machines.
     walk.standard_filters(false)
         .git_ignore(true)
         .git_exclude(true)
+        // Git itself applies the global rules only to untracked files.
+        .git_global(is_in_repository && !has_git_rules)
         .parents(is_in_repository)
         .require_git(is_in_repository);
     let exclusions = exclusions.to_vec();
@@ -120,12 +122,7 @@ fn has_dangling_backslash(rule: &str) -> bool {
 }
 
 /// Warns of the differences between the included files and the latest commit.
-fn warn_of_differences(checkout: &Checkout, included: &BTreeMap<String, u64>, root: &Path) {
-    for path in &checkout.tracked {
-        if !included.contains_key(path) && root.join(path).is_file() {
-            warn_of_omitted_tracked_file(path);
-        }
-    }
+fn warn_of_differences(checkout: &Checkout, included: &BTreeMap<String, u64>) {
     warn("these files have uncommitted changes", &checkout.uncommitted, "commit them, or pass --commit HEAD");
     let (untracked, omitted): (Vec<_>, Vec<_>) = checkout
         .untracked
