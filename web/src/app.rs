@@ -34,6 +34,8 @@ pub struct App {
     own_node: Option<String>,
     /// The data that another section most recently passed to the Lab (the simulator).
     lab_input: Option<EncodedInput>,
+    /// See [`View::reset_count`].
+    reset_count: u32,
     theme: Theme,
     /// Whether to warn that the browser's local storage is unavailable.
     warns_no_storage: bool,
@@ -93,6 +95,7 @@ impl Component for App {
             is_dragging: false,
             own_node: page::own_node(),
             lab_input: None,
+            reset_count: 0,
             theme,
             warns_no_storage: !page::can_store(),
             announces_build: page::awaits_real_nodes(),
@@ -125,6 +128,7 @@ impl Component for App {
                 self.lab_input = Some(EncodedInput { sequence, bytes });
                 self.show_lab();
             }
+            Msg::Request(Request::DiscardCopies) => self.discard_copies(),
             Msg::Loaded(module, outcome) => return self.on_loaded(module, outcome),
             Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
             Msg::Unstored => self.warns_no_storage = false,
@@ -186,6 +190,7 @@ impl Component for App {
             queries: Section::ALL.map(query),
             is_dark: self.theme.is_dark(self.system_is_dark),
             lab_input: self.lab_input.clone(),
+            reset_count: self.reset_count,
         });
     }
 }
@@ -207,6 +212,20 @@ impl App {
             let go = if is_step && !page::is_embedded() { page::set_hash } else { page::replace_hash };
             go(&route.to_string());
             self.route = route;
+        }
+    }
+
+    fn discard_copies(&mut self) {
+        self.lab_input = None;
+        self.reset_count += 1;
+        RECORDING.clear();
+        // A query can encode the whole simulation.
+        for section in [Section::Lab, Section::Replay] {
+            if self.is_visible(section) {
+                self.set_route(Route::to(section, ""), false);
+            } else {
+                self.visited[section as usize] = None;
+            }
         }
     }
 

@@ -27,6 +27,8 @@ pub struct View {
     pub is_dark: bool,
     /// The data that another section most recently passed to the Lab.
     pub lab_input: Option<EncodedInput>,
+    /// The number of times that the Lab and Replay have had to discard their state.
+    pub reset_count: u32,
 }
 
 /// An encoded [`LabInput`](crate::handoff::LabInput). The shell does not decode it, and so does not contain the simulator's types.
@@ -43,6 +45,8 @@ pub enum Request {
     Query { section: Section, query: String, is_step: bool },
     /// Opens the Lab with an encoded [`LabInput`](crate::handoff::LabInput).
     OpenInLab(Vec<u8>),
+    /// Resets the Lab and Replay, because they have data of a cluster that the user may no longer read.
+    DiscardCopies,
 }
 
 /// The properties that all sections have.

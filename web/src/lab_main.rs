@@ -35,7 +35,7 @@ fn sections(view: &View) -> Html {
     });
     let lab = view.section(Section::Lab, |SectionProps { active, is_dark, query, on_query }| {
         let input = view.lab_input.as_ref().and_then(NumberedInput::decode);
-        html! { <Lab {active} {is_dark} {query} {on_query} {input} /> }
+        html! { <Lab key={view.reset_count} {active} {is_dark} {query} {on_query} {input} /> }
     });
     let compare = view.section(Section::Compare, |SectionProps { active, query, on_query, .. }| {
         let on_play = Callback::from(|cluster| LabInput::Cluster(cluster).open());
@@ -43,7 +43,7 @@ fn sections(view: &View) -> Html {
     });
     let replay = view.section(Section::Replay, |SectionProps { active, is_dark, query, on_query }| {
         let on_run = Callback::from(|run: AttrValue| LabInput::Run(run.to_string()).open());
-        html! { <Replay {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }
+        html! { <Replay key={view.reset_count} {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }
     });
     [start, learn, lab, compare, replay].into_iter().flatten().collect()
 }

@@ -1,6 +1,6 @@
 //! The entry point of Live's module, which renders Live or audience mode.
 
-use rumormill_web::bridge::{self, RECORDING, SectionProps, View};
+use rumormill_web::bridge::{self, RECORDING, REQUEST, Request, SectionProps, View};
 use rumormill_web::browser::{modules::Module, page};
 use rumormill_web::handoff::LabInput;
 use rumormill_web::live::Live;
@@ -21,7 +21,8 @@ fn sections(view: &View) -> Html {
         let own_node = page::own_node().map(AttrValue::from);
         let on_lab_copy = Callback::from(|cluster| LabInput::Cluster(cluster).open());
         let on_file = Callback::from(|file| RECORDING.set_file(&file));
-        html! { <Live {active} {is_dark} {query} {on_query} {own_node} {on_lab_copy} {on_file} /> }
+        let on_copies_revoked = Callback::from(|()| REQUEST.set(&Request::DiscardCopies));
+        html! { <Live {active} {is_dark} {query} {on_query} {own_node} {on_lab_copy} {on_file} {on_copies_revoked} /> }
     });
     live.unwrap_or_default()
 }

@@ -2,8 +2,7 @@
 
 use super::page::{self, window};
 use super::{listener::Listener, time};
-use js_sys::{Array, Uint8Array};
-use rumormill_api::read_text;
+use js_sys::{Array, Promise, Uint8Array};
 use std::{
     cell::{Cell, RefCell},
     rc::Rc,
@@ -11,8 +10,8 @@ use std::{
 use wasm_bindgen::JsCast;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{
-    Blob, BlobPropertyBag, DataTransfer, DragEvent, Event, File, HtmlAnchorElement, HtmlCanvasElement,
-    HtmlInputElement, Url,
+    Blob, BlobPropertyBag, DataTransfer, DragEvent, Event, File, FileReader, HtmlAnchorElement,
+    HtmlCanvasElement, HtmlInputElement, Url,
 };
 use yew::NodeRef;
 
@@ -157,19 +156,26 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(LoadedFile) + 'static
         return given(LoadedFile { name, bytes });
     }
     spawn_local(async move {
-        let bytes = match JsFuture::from(file.array_buffer()).await {
-            Ok(buffer) => {
-                let bytes = Uint8Array::new(&buffer).to_vec();
-                // If the file cannot be decoded as text, keep its bytes unchanged. The caller's parser
-                // reports the error.
-                Ok(read_text(&bytes).map_or(bytes, String::into_bytes))
+        let bytes = match read_text(&file).await {
+            Some(text) if text.contains('\0') => {
+                Err("The file contains NUL characters. Save it as UTF-8, or decompress it.".to_owned())
             }
-            Err(_) => Err("Failed to read the file. It may have been moved, or be a directory.".to_owned()),
+            Some(text) => Ok(text.replace("\r\n", "\n").replace('\r', "\n").into_bytes()),
+            None => Err("Failed to read the file. It may have been moved, or be a directory.".to_owned()),
         };
         if READS.with(|reads| reads.is_latest(number)) {
             given(LoadedFile { name, bytes });
         }
     });
+}
+
+/// Decodes UTF-8, or the encoding that a byte order mark names.
+async fn read_text(file: &File) -> Option<String> {
+    let reader = FileReader::new().ok()?;
+    let ended = Promise::new(&mut |resolve, _| reader.set_onloadend(Some(&resolve)));
+    reader.read_as_text(file).ok()?;
+    JsFuture::from(ended).await.ok()?;
+    reader.result().ok()?.as_string()
 }
 
 /// The state of a file drag.

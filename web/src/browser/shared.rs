@@ -44,6 +44,11 @@ impl Shared<File> {
         assign(self.name, file);
     }
 
+    /// Removes the file, without notifying the listeners.
+    pub fn clear(&self) {
+        Reflect::set(&window(), &self.name.into(), &JsValue::UNDEFINED).expect("the window is an object");
+    }
+
     pub fn file(&self) -> Option<File> {
         read(self.name)
     }

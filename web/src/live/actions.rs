@@ -85,11 +85,22 @@ impl Live {
         }
     }
 
-    pub(super) fn on_credentials_changed(&mut self) {
+    pub(super) fn on_credentials_changed(&mut self, ctx: &Context<Self>) {
         if self.session.credential().is_none() {
             self.browser_node.leave();
+            self.discard_copies(ctx);
         }
         self.session.restart();
+    }
+
+    /// Removes the cluster's data from every place outside the session.
+    pub(super) fn discard_copies(&mut self, ctx: &Context<Self>) {
+        self.modal = None;
+        self.sharing = None;
+        self.error = None;
+        if std::mem::take(&mut self.has_shared_copy) {
+            ctx.props().on_copies_revoked.emit(());
+        }
     }
 
     pub(super) fn on_shortcut(&mut self, shortcut: Shortcut, ctx: &Context<Self>) {

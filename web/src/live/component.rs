@@ -73,6 +73,8 @@ pub struct LiveProps {
     pub on_lab_copy: Callback<Rc<Handoff>>,
     /// Called with a recording to open in Replay.
     pub on_file: Callback<File>,
+    /// Called when the user has lost access to a cluster that was passed to the Lab or to Replay.
+    pub on_copies_revoked: Callback<()>,
     /// Whether Live is the visible section of the dashboard. While hidden, it keeps its state and does
     /// not render.
     pub active: bool,
@@ -93,6 +95,8 @@ pub struct Live {
     pub(super) sharing: Option<Sharing>,
     /// Whether the recording that is being collected will be saved as a file instead of opened in Replay.
     pub(super) exports_recording: bool,
+    /// Whether the Lab or Replay has received data of the cluster.
+    pub(super) has_shared_copy: bool,
     pub(super) canvas: NodeRef,
     pub(super) browser_node: BrowserNode,
     pub(super) writes_through_browser: bool,
@@ -181,6 +185,7 @@ impl Component for Live {
             modal: None,
             sharing: None,
             exports_recording: false,
+            has_shared_copy: false,
             canvas: NodeRef::default(),
             browser_node: BrowserNode::new(ctx.link().callback(|(worker, event)| Msg::Worker(worker, event))),
             writes_through_browser: false,
@@ -240,6 +245,10 @@ impl Component for Live {
                 let was_live = self.session.connection().is_live();
                 let was_pending = self.has_pending_write();
                 self.session.on_event(attempt, event);
+                if self.session.take_rejection() {
+                    self.discard_copies(ctx);
+                    return true;
+                }
                 if !was_live && self.session.connection().is_live() {
                     self.remember_address();
                 }
@@ -277,9 +286,9 @@ impl Component for Live {
             Msg::SignIn(credential) => self.sign_in(&credential),
             Msg::SignOut => {
                 credentials::sign_out();
-                self.on_credentials_changed();
+                self.on_credentials_changed(ctx);
             }
-            Msg::CredentialsChanged => self.on_credentials_changed(),
+            Msg::CredentialsChanged => self.on_credentials_changed(ctx),
             Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
             Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
             Msg::Dismiss(Dismissal::Failover) => self.failover_notice = None,
@@ -298,6 +307,7 @@ impl Component for Live {
             Msg::WriteThroughBrowser(is_on) => self.writes_through_browser = is_on,
             Msg::OpenInLab => {
                 let copy = lab_copy::handoff(&self.session.model.borrow());
+                self.has_shared_copy |= copy.is_some();
                 copy.into_iter().for_each(|copy| ctx.props().on_lab_copy.emit(Rc::new(copy)));
             }
             Msg::Replay => {

@@ -97,6 +97,8 @@ pub(super) struct Session {
     ticked_ms: Option<[u64; 2]>,
     /// The name of the cluster at the current address.
     cluster: Option<String>,
+    /// Whether a node has rejected the credential since [`Session::take_rejection`] was last called.
+    is_rejected: bool,
 }
 
 impl Session {
@@ -144,6 +146,11 @@ impl Session {
         if let Some(address) = self.connection.address().cloned() {
             self.connect(address);
         }
+    }
+
+    /// Returns `true` if a node has rejected the credential since the last call, as after its expiry or revocation.
+    pub(super) fn take_rejection(&mut self) -> bool {
+        std::mem::take(&mut self.is_rejected)
     }
 
     /// Advances the connection's timers. Returns the time for which the tab was suspended since the last
@@ -310,6 +317,7 @@ impl Session {
         {
             credentials::set(&address.observe_url(), None);
             self.model.take();
+            self.is_rejected = true;
         }
     }
 

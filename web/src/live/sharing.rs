@@ -71,7 +71,10 @@ impl Live {
         match recording.and_then(|lines| {
             files::from_text(RECORDING, &lines).ok_or_else(|| "the browser cannot create a file".into())
         }) {
-            Ok(file) if self.is_active => ctx.props().on_file.emit(file),
+            Ok(file) if self.is_active => {
+                self.has_shared_copy = true;
+                ctx.props().on_file.emit(file);
+            }
             // Do not open Replay if the user has left Live in the meantime.
             Ok(_) => {}
             Err(why) => {

@@ -221,7 +221,16 @@ async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
     select_key(&browser, "owner").await;
     wait_for_text(&browser, "live-conflict", &["2 concurrent values"]).await;
     click(&browser, "live-part-1").await;
+    wait_for_text(&browser, "live-confirm", &["bob", "cannot be undone"]).await;
+    click(&browser, "live-confirm-yes").await;
     wait_for_all_nodes(&cluster, "keys/owner", "value", json!([format!("bob {tries}")])).await;
+    wait_for_script(&browser, CONTENT, json!(format!("bob {tries}"))).await;
+    fill(&browser, "[data-testid=live-content]", "eve").await;
+    click(&browser, "live-write-send").await;
+    wait_for_text(&browser, "live-confirm", &["Replace all values", "cannot be undone", "+ eve"]).await;
+    browser.screenshot("live-replace-values").await;
+    click(&browser, "live-confirm-yes").await;
+    wait_for_all_nodes(&cluster, "keys/owner", "value", json!(["eve"])).await;
 
     write_in_page(&browser, "set", "tags", "blue").await;
     wait_for_all_nodes(&cluster, "sets/tags", "elements", json!(["blue"])).await;

@@ -1,11 +1,16 @@
 //! The controls for a user's own keys and nodes. A write and a change of settings each go through a dialog.
 
 use crate::browser::element;
+use crate::format::age;
+use crate::live::model::keys_tab::draft::Draft;
+use crate::live::model::labels;
 use crate::live::model::link::Link;
 use crate::live::model::values::value_from;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::preview;
+use crate::live::panel::confirm::irreversible_notice;
 use crate::live::screen::{Screen, ScreenProps};
+use crate::live::session::clock_ms;
 use crate::ui::{Button, ButtonKind, Dialog, TextField};
 use rumormill_api::exact::Command;
 use std::rc::Rc;
@@ -66,15 +71,24 @@ fn WriteDialog(WriteDialogProps { screen, onclose }: &WriteDialogProps) -> Html 
         let setter = field.setter();
         Callback::from(move |text| setter.set(text))
     };
-    let command = Command::Set { key: (*key).clone(), value: value_from(&value) };
-    let link = Link { key: Some((*key).clone()), ..screen.link.clone() };
+    let view = screen.view();
+    // The editor's rules decide the key and its TTL.
+    let mut draft = Draft::default();
+    draft.set_key((*key).clone(), &view);
+    let target = draft.effective_key(&view);
+    let ttl_ms = draft.left_ms(&view, clock_ms());
+    let command = if draft.replaces_values(&view) {
+        Command::Put { key: target.clone(), value: value_from(&value) }
+    } else {
+        Command::Set { key: target.clone(), value: value_from(&value) }
+    };
+    let link = Link { key: Some(target.clone()), ..screen.link.clone() };
     let on = screen.on.clone();
     let onclick = onclose.reform(move |()| {
         on.emit(Msg::Open(link.clone()));
-        on.emit(Msg::Write((command.clone(), None)));
+        on.emit(Msg::Write((command.clone(), ttl_ms)));
     });
-    let view = screen.view();
-    let current = view.entries_of(&key).next();
+    let current = view.entries_of(&target).next();
     let (label, kind) =
         if current.is_some() { ("Replace", ButtonKind::Danger) } else { ("Write", ButtonKind::Primary) };
     html! {
@@ -82,10 +96,12 @@ fn WriteDialog(WriteDialogProps { screen, onclose }: &WriteDialogProps) -> Html 
             <TextField label="Key" id="gossip-write-key" value={(*key).clone()} oninput={edit(&key)} />
             <TextField label="Value" id="gossip-write-value" value={(*value).clone()} oninput={edit(&value)} />
             if let Some(entry) = current {
-                <p class="gossip-value">{ "The current value is " }{ preview(&key, &entry.value) }</p>
+                <p class="gossip-value">{ "The current value is " }{ preview(&target, &entry.value) }</p>
             }
+            { for view.register(&target).and_then(labels::missing_history).map(irreversible_notice) }
+            if let Some(ttl_ms) = ttl_ms { <p>{ format!("The new value keeps the TTL, and expires in {}.", age(ttl_ms)) }</p> }
             <div class="buttons">
-                <Button {label} {kind} disabled={key.is_empty() || !screen.can_write} testid="gossip-send" {onclick} />
+                <Button {label} {kind} disabled={target.is_empty() || !screen.can_write} testid="gossip-send" {onclick} />
                 <Button label="Cancel" testid="gossip-cancel" onclick={onclose.clone()} />
             </div>
         </Dialog>

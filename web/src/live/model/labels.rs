@@ -2,6 +2,7 @@
 
 pub use rumormill_api::causes::Severity;
 use rumormill_api::demo;
+use rumormill_api::exact::EntryView;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Kind, NodeId, Tags};
 
@@ -24,5 +25,19 @@ pub fn kind(kind: Kind) -> &'static str {
         Kind::Counter => "counter",
         Kind::MultiValue => "multi-value register",
         Kind::Set => "set",
+    }
+}
+
+pub const TTL_WITHOUT_HISTORY: &str = "The current value has a TTL, so no history keeps it.";
+
+pub const MULTI_VALUE_WITHOUT_HISTORY: &str = "No history keeps the values of a multi-value register, and an application may have merged them from many writes.";
+
+/// Returns the reason that an entry cannot be restored once it is deleted or replaced, or `None` if it has a history.
+pub fn missing_history(entry: &EntryView) -> Option<&'static str> {
+    match entry.kind {
+        Kind::Register => entry.expires_us.map(|_| TTL_WITHOUT_HISTORY),
+        Kind::MultiValue => Some(MULTI_VALUE_WITHOUT_HISTORY),
+        Kind::Counter => Some("No history keeps a counter."),
+        Kind::Set => Some("No history keeps the elements of a set."),
     }
 }

@@ -104,3 +104,8 @@ pub(in crate::live) fn ConfirmDialog(props: &ConfirmProps) -> Html {
         </Dialog>
     }
 }
+
+/// Renders the statement that an action cannot be undone, and its reason.
+pub(in crate::live) fn irreversible_notice(reason: &str) -> Html {
+    html! { <p data-testid="live-irreversible"><b>{ "This cannot be undone." }</b>{ " " }{ reason }</p> }
+}

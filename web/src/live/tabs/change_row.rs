@@ -1,15 +1,15 @@
 //! One row of a list of key changes: a single change with its diff, or a burst. Both can be undone.
 
 use crate::format::counted;
-use crate::live::model::keys_tab::changes::{Undo, common_prefix, replaced};
+use crate::live::api::{segment, use_get};
+use crate::live::model::keys_tab::changes::{Undo, common_prefix};
 use crate::live::model::values::{array_elements, is_sensitive, shown_key};
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note};
 use crate::live::panel::diff;
-use crate::live::panel::undo::{VersionProps, use_versions};
 use crate::live::screen::Screen;
 use crate::ui::{Button, Tone};
-use rumormill_api::history::{VersionState, VersionView};
+use rumormill_api::history::{KeyHistory, VersionState, VersionView};
 use rumormill_core::ordered::Set;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -113,7 +113,7 @@ impl Rows {
 
     fn undo_button(&self, undo: Undo) -> Html {
         let (label, testid) = match undo {
-            Undo::Change { .. } => ("Undo this change", "live-undo"),
+            Undo::Change { .. } | Undo::Restore { .. } => ("Undo this change", "live-undo"),
             Undo::Prefix { .. } => ("Undo under prefix", "live-undo-prefix"),
         };
         let onclick = self.screen.send(move || Msg::Modal(Some(Modal::Undo(undo.clone()))));
@@ -153,16 +153,29 @@ fn origin(screen: &Screen, changes: &[&VersionView]) -> Html {
     }
 }
 
+#[derive(Clone, Debug, PartialEq, Properties)]
+struct VersionProps {
+    screen: Rc<Screen>,
+    /// The key.
+    name: String,
+    /// The ID of the version.
+    id: String,
+}
+
 #[component]
 fn ChangeDiff(VersionProps { screen, name, id }: &VersionProps) -> Html {
-    let history = use_versions(screen, name);
-    let versions = match &*history {
-        Ok(history) => &history.versions,
-        Err(why) => return note(why),
+    const UNKNOWN: &str =
+        "The previous value is not recorded. The key’s history lists the versions that are.";
+    let route = format!("history/keys/{}?limit=1000", segment(name));
+    let response = use_get::<KeyHistory>(screen.history_api(), route, screen.store_revision);
+    let history = match response.as_deref() {
+        Some(Ok(history)) => history,
+        Some(Err(why)) => return note(why),
+        None => return note("Loading…"),
     };
-    let change = versions.iter().find(|version| version.id == *id);
-    match replaced(versions, id) {
+    let change = history.versions.iter().find(|version| version.id == *id);
+    match history.predecessor(id) {
         Ok(previous) => diff::between(screen, previous, change),
-        Err(why) => html! { <>{ note(why) }{ diff::between(screen, None, change) }</> },
+        Err(_) => html! { <>{ note(UNKNOWN) }{ diff::between(screen, None, change) }</> },
     }
 }

@@ -4,6 +4,7 @@
 use crate::browser::element;
 use crate::live::model::keys_tab::draft::{Draft, Operation, hint, is_like_json};
 use crate::live::model::keys_tab::text_format::Format;
+use crate::live::model::labels;
 use crate::live::model::link::Tab;
 use crate::live::model::shortcuts::KEY_FIELD_ID;
 use crate::live::model::sources::requests::{Outcome, WriteRequest};
@@ -12,6 +13,7 @@ use crate::live::model::values::{shown_key, summary_text};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
 use crate::live::panel::code_field::LineNumbers;
+use crate::live::panel::confirm::{ConfirmDialog, Done, irreversible_notice};
 use crate::live::panel::diff::Diff;
 use crate::live::panel::start_rollout::StartRollout;
 use crate::live::screen::{Screen, ScreenProps};
@@ -42,6 +44,8 @@ struct State {
     /// The latest request that had completed when the selection changed. Its outcome is shown only for its own key.
     seen_request: Option<u64>,
     shows_rollout_dialog: bool,
+    /// Whether the dialog that confirms the replacement of a multi-value register is open.
+    shows_replace_dialog: bool,
 }
 
 /// The draft of a key that is not selected.
@@ -95,7 +99,17 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
         let screen = Rc::clone(screen);
         Callback::from(move |event: SubmitEvent| {
             event.prevent_default();
-            if screen.can_write {
+            if !screen.can_write {
+                return;
+            }
+            let replaces_values = state.get().draft.replaces_values(&screen.view());
+            if replaces_values {
+                state.change(|state| {
+                    state.shows_replace_dialog = true;
+                    // Another client's write must not replace the value that the dialog previews.
+                    state.draft.is_edited = true;
+                });
+            } else {
                 submit(&state, &screen);
             }
         })
@@ -195,7 +209,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
         </form>
     };
     // Inside the form, Enter in a field of the dialog would save the value on all nodes.
-    html! { <>{ form }{ rollout_dialog(&state, screen) }</> }
+    html! { <>{ form }{ rollout_dialog(&state, screen) }{ replace_dialog(&state, screen) }</> }
 }
 
 fn rollout_button(state: &Latest<State>, screen: &Screen) -> Html {
@@ -224,6 +238,31 @@ fn rollout_dialog(state: &Latest<State>, screen: &Rc<Screen>) -> Html {
     let onclose = Callback::from(move |()| state.change(|state| state.shows_rollout_dialog = false));
     html! {
         <StartRollout screen={Rc::clone(screen)} name={draft.key.clone()} value={draft.value()} original={draft.original.clone()} {onclose} />
+    }
+}
+
+fn replace_dialog(state: &Latest<State>, screen: &Rc<Screen>) -> Html {
+    let State { draft, shows_replace_dialog, .. } = &*state.get();
+    if !shows_replace_dialog || screen.link.tab != Tab::Keys {
+        return Html::default();
+    }
+    let key = draft.effective_key(&screen.view());
+    let old = screen.view().register(&key).map(|entry| entry.value.clone());
+    let action = {
+        let state = state.clone();
+        let screen = Rc::clone(screen);
+        Callback::from(move |done: Done| {
+            submit(&state, &screen);
+            done.emit(Ok(String::new()));
+        })
+    };
+    let state = state.clone();
+    let onclose = Callback::from(move |()| state.change(|state| state.shows_replace_dialog = false));
+    html! {
+        <ConfirmDialog label="Replace" question={format!("Replace all values of {}?", shown_key(&key))} testid="live-confirm" {action} {onclose}>
+            { irreversible_notice(labels::MULTI_VALUE_WITHOUT_HISTORY) }
+            <Diff {old} new={Some(draft.value())} />
+        </ConfirmDialog>
     }
 }
 
@@ -311,6 +350,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
                 }
                 state.is_saving = false;
                 state.shows_rollout_dialog = false;
+                state.shows_replace_dialog = false;
                 state.seen_request = completed.map(|request| request.id);
             }
             state.error = None;

@@ -1,18 +1,15 @@
 //! The recorded versions of the selected key.
 
 use super::change_row::preview;
-use crate::format::when;
 use crate::live::api::{segment, use_get};
-use crate::live::model::values::shown_key;
+use crate::live::model::keys_tab::changes::Undo;
+use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, node_link, note};
-use crate::live::panel::confirm::Confirm;
 use crate::live::panel::diff;
-use crate::live::panel::undo::{find_abort_warning, hand_edit_notice, running_rollout_notice};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::{Panel, Tone};
+use crate::ui::{Button, Panel, Tone};
 use rumormill_api::history::{KeyHistory, VersionState, VersionView};
 use rumormill_core::Kind;
-use serde_json::json;
 use yew::prelude::*;
 
 /// Maximum number of versions of one key that are listed. `rumormill history` lists all of them.
@@ -37,7 +34,7 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
         Some(Err(why)) => note(format!("Failed to load the history: {why}")),
         Some(Ok(KeyHistory { enabled: false, .. })) => note("The connected node records no history."),
         Some(Ok(KeyHistory { versions, .. })) if versions.is_empty() => {
-            note("No versions are recorded. Values with a TTL have no history.")
+            note("No versions are recorded. Counters, sets and values with a TTL have no history.")
         }
         Some(Ok(KeyHistory { versions, .. })) => {
             let shown_at =
@@ -52,7 +49,7 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
                             <td class="live-actions">
                                 <button type="button" class="button" aria-pressed={(at == shown_at).to_string()} data-testid={format!("live-diff-{at}")}
                                     onclick={move |_| select.set((at > 0).then(|| id.clone()))}>{ "Diff" }</button>
-                                if version.state != VersionState::Current { { rollback(screen, version, &versions[0], at) } }
+                                if version.state != VersionState::Current { { restore_button(screen, version, at) } }
                             </td>
                         </tr>
                         if at == shown_at { <tr><td colspan="6" class="live-detail">{ diff::between(screen, previous(versions, at), Some(version)) }</td></tr> }
@@ -95,23 +92,8 @@ fn previous(versions: &[VersionView], at: usize) -> Option<&VersionView> {
     versions[at + 1..].iter().find(|version| version.state != VersionState::Lost)
 }
 
-fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: usize) -> Html {
-    let Some(api) = screen.admin_api().cloned() else { return Html::default() };
-    let route = format!("rollback/keys/{}", segment(&version.key));
-    let body = json!({ "version": version.id });
-    let action = Callback::from(move |done| api.send("POST", &route, Some(body.clone()), done));
-    let question = format!(
-        "Restore {} to its version of {}?",
-        shown_key(&version.key),
-        when(version.at_us, screen.now_us)
-    );
-    html! {
-        <Confirm label="Restore this version" {question} testid={format!("live-rollback-{at}")} guard={current.id.clone()} {action}
-            find_warning={find_abort_warning()}>
-            { running_rollout_notice(screen, &version.key) }
-            { hand_edit_notice(screen, &version.key) }
-            <p>{ format!("This writes version {} again, which makes these changes on all nodes:", version.id) }</p>
-            { diff::between(screen, Some(current), Some(version)) }
-        </Confirm>
-    }
+fn restore_button(screen: &Screen, version: &VersionView, at: usize) -> Html {
+    let undo = Undo::Restore { key: version.key.clone(), id: version.id.clone(), at_us: version.at_us };
+    let onclick = screen.send(move || Msg::Modal(Some(Modal::Undo(undo.clone()))));
+    html! { <Button label="Restore this version" testid={format!("live-rollback-{at}")} {onclick} /> }
 }

@@ -15,7 +15,7 @@ use crate::live::model::values::{array_elements, display_text, shown_key};
 use crate::live::msg::Msg;
 use crate::live::panel::bundle_files::BundleFiles;
 use crate::live::panel::cells::{self, node_link, note};
-use crate::live::panel::confirm::{Confirm, Done};
+use crate::live::panel::confirm::{Confirm, Done, irreversible_notice};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, IconName, Tone, isolate_bidi};
 use rumormill_api::exact::{Command, EntryView, Json};
@@ -74,12 +74,7 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
         .filter(|entry| entry.kind != Kind::Counter)
         .map(|entry| entry.value.0.get())
         .collect();
-    let on = screen.on.clone();
-    let command = Command::Delete { key: key.to_owned() };
-    let action = Callback::from(move |done: Done| {
-        on.emit(Msg::Write((command.clone(), None)));
-        done.emit(Ok(String::new()));
-    });
+    let action = write_action(screen, Command::Delete { key: key.to_owned() });
     html! {
         <header class="live-heading">
             <h2 class="mono" data-testid="live-key-title">{ isolate_bidi(&shown_key(key)) }</h2>
@@ -88,11 +83,21 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
                 if screen.can_write && view.entries_of(key).next().is_some() {
                     <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {}?", shown_key(key))} testid="live-delete" {guard} {action}>
                         <p>{ "The key is deleted on all nodes." }</p>
+                        { for view.entries_of(key).filter_map(labels::missing_history).map(irreversible_notice) }
                     </Confirm>
                 }
             </div>
         </header>
     }
+}
+
+/// Returns the action of a dialog that sends a write. The editor shows its outcome.
+fn write_action(screen: &Screen, command: Command) -> Callback<Done> {
+    let on = screen.on.clone();
+    Callback::from(move |done: Done| {
+        on.emit(Msg::Write((command.clone(), None)));
+        done.emit(Ok(String::new()));
+    })
 }
 
 /// Renders an entry's metadata, and the parts of its value that the editor does not show.
@@ -111,7 +116,14 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
         let copy = value.clone();
         let testid = format!("live-part-{at}");
         let action = match is_conflict {
-            true => button("Keep", testid, Command::Put { key, value: copy }),
+            true => html! {
+                <Confirm label="Keep" question={format!("Keep only this value of {}?", shown_key(&key))} {testid}
+                    guard={entry.value.0.get().to_owned()} is_blocked={!screen.can_write}
+                    action={write_action(screen, Command::Put { key: key.clone(), value: copy })}>
+                    <p class="mono live-value">{ display_text(value) }</p>
+                    { irreversible_notice(labels::MULTI_VALUE_WITHOUT_HISTORY) }
+                </Confirm>
+            },
             false => button("Remove", testid, Command::Remove { key, element: copy }),
         };
         html! { <li><span class="mono live-value">{ cells::value(value, &display_text(value)) }</span>{ action }</li> }

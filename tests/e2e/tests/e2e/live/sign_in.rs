@@ -4,7 +4,7 @@ use super::CONTENT;
 use super::member::join;
 use super::page::{
     LIMIT, MockServer, QUICK, address, click_in_menu, confirm, connect_to, count, fill, kill,
-    open_second_tab, open_tab, put, select_key, select_node, set_in_page, submit_write, texts,
+    open_second_tab, open_tab, put, select_key, select_node, set_in_page, submit_write, texts, view,
     wait_for_all_nodes, wait_for_connected_node, wait_for_count, wait_for_element, wait_for_member_count,
     wait_for_outcome, wait_for_role, wait_for_script, wait_for_state, wait_for_text, wait_for_value,
 };
@@ -290,4 +290,48 @@ async fn dashboard_link_for_secured_cluster_works_once() {
     wait_for_text(&late, "live-sign-in", &["was already used", "rumormill dashboard"]).await;
     wait_for_state(&late, "sign-in").await;
     late.screenshot("live-used-link").await;
+}
+
+#[tokio::test]
+async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
+    let cluster = Cluster::with_key(2, &[]).await;
+    put(&cluster, 0, "app/code", json!("first-secret")).await;
+    put(&cluster, 0, "app/code", json!("second-secret")).await;
+    let browser = Browser::start().await;
+    browser.open(&cluster.url(0)).await;
+    let go_to = async |section: &str| {
+        browser.script("location.hash = '#/' + arguments[0]", vec![json!(section)]).await
+    };
+    for is_revoked in [false, true] {
+        go_to("live").await;
+        wait_for_state(&browser, "sign-in").await;
+        let token = shell("rumormill token --role admin");
+        sign_in(&browser, &token, "role admin").await;
+        open_tab(&browser, "gossip").await;
+        view(&browser, "ring").await;
+        click(&browser, "live-lab-copy").await;
+        wait_for_text(&browser, "lab-model", &["cluster rumormill"]).await;
+        go_to("live").await;
+        click_in_menu(&browser, "live-share").await;
+        click(&browser, "live-replay").await;
+        wait_for_text(&browser, "recording-facts", &["cluster rumormill"]).await;
+
+        go_to("live").await;
+        if is_revoked {
+            open_tab(&browser, "events").await;
+            click(&browser, "live-undo").await;
+            wait_for_text(&browser, "live-confirm", &["first-secret"]).await;
+            shell(&format!("rumormill revoke {token} --url {}", cluster.url(0)));
+            wait_for_state(&browser, "sign-in").await;
+        } else {
+            sign_out(&browser).await;
+        }
+        for section in ["lab", "replay"] {
+            go_to(section).await;
+            wait_for_element(&browser, &by_testid(section)).await;
+        }
+        let has_data = "return /-secret|app\\/code|cluster rumormill/.test(document.body.textContent)";
+        wait_for_script(&browser, has_data, json!(false)).await;
+        assert_eq!(count(&browser, &by_testid("live-confirm")).await, 0);
+    }
 }

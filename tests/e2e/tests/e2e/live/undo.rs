@@ -1,8 +1,8 @@
 //! The path from a failure to the rollback of its cause.
 
 use super::page::{
-    PATIENT, confirm, fill, open_tab, put, register, wait_for_all_nodes, wait_for_count, wait_for_role,
-    wait_for_row, wait_for_text,
+    PATIENT, confirm, fill, open_tab, put, register, select_key, wait_for_all_nodes, wait_for_count,
+    wait_for_role, wait_for_row, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -94,4 +94,43 @@ async fn overview_offers_only_a_related_rollback_and_prefix_rollback_follows_its
     open_tab(&browser, "keys").await;
     wait_for_row(&browser, &by_testid("live-entry"), &["last"]).await;
     wait_for_count(&browser, &by_testid("live-entry"), 2).await;
+}
+
+#[tokio::test]
+async fn preview_shows_the_real_value_and_says_what_cannot_be_undone() {
+    let cluster = Cluster::with_key(1, &[]).await;
+    let run = |command: &str| shell(&format!("rumormill {command} --url {}", cluster.url(0)));
+    run("set limit 100");
+    run("set limit 500 --ttl 1h");
+    run("incr hits");
+    let browser = sign_in_as_alice(&cluster).await;
+    let cancel_after = async |button: &str, texts: &[&str]| {
+        click(&browser, button).await;
+        wait_for_text(&browser, "live-confirm", texts).await;
+        click(&browser, "live-confirm-no").await;
+    };
+    open_tab(&browser, "events").await;
+    cancel_after("live-undo", &["deletes it", "changed again", "cannot be undone", "- 500"]).await;
+
+    open_tab(&browser, "keys").await;
+    select_key(&browser, "hits").await;
+    cancel_after("live-delete", &["cannot be undone", "a counter"]).await;
+    select_key(&browser, "limit").await;
+    cancel_after("live-delete", &["cannot be undone", "has a TTL"]).await;
+    click(&browser, "live-rollback-0").await;
+    wait_for_text(&browser, "live-confirm", &["cannot be undone", "- 500", "+ 100"]).await;
+    check(&browser, "live-restore-ttl").await;
+    run("set limit 600 --ttl 1h");
+    wait_for_text(&browser, "live-confirm-error", &["changed"]).await;
+    click(&browser, "live-confirm-no").await;
+
+    open_tab(&browser, "gossip").await;
+    click(&browser, "gossip-write").await;
+    fill(&browser, "#gossip-write-key", " limit ").await;
+    wait_for_text(&browser, "gossip-dialog", &["600", "cannot be undone", "keeps the TTL"]).await;
+    check(&browser, "gossip-write-ttl").await;
+    click(&browser, "gossip-send").await;
+    wait_for_all_nodes(&cluster, "keys/limit", "value", json!("hello")).await;
+    let entry = cluster.get(0, "keys/limit").await.expect("the key exists");
+    assert!(entry["expires_us"].is_u64(), "{entry}");
 }

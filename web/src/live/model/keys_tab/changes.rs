@@ -1,7 +1,7 @@
 //! Filters the key changes in the history, groups them into bursts, and determines how to undo them.
 
 use crate::live::model::sources::rollouts::UNCONFIRMED_ABORT;
-use rumormill_api::history::{RollbackView, VersionState, VersionView};
+use rumormill_api::history::{RollbackView, VersionView};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 
@@ -36,6 +36,8 @@ impl Filter {
 pub enum Undo {
     /// Restores the state of a key before the version `id`.
     Change { key: String, id: String },
+    /// Writes the version `id` of a key again. `at_us` is the time of that version.
+    Restore { key: String, id: String, at_us: u64 },
     /// Restores the keys under a prefix to their state at a time on the connected node's clock.
     Prefix { prefix: String, to_us: u64 },
 }
@@ -86,24 +88,6 @@ pub fn common_prefix<'a>(burst: &[&'a VersionView]) -> &'a str {
     let key = &burst[0].key;
     let mut prefixes = key.rmatch_indices('/').map(|(index, _)| &key[..=index]);
     prefixes.find(|prefix| burst.iter().all(|change| change.key.starts_with(prefix))).unwrap_or_default()
-}
-
-/// Returns the version that the version `id` replaced, or `None` if the key had no value. `versions` is newest first.
-///
-/// # Errors
-/// Returns a message for the user if the history does not show the earlier state.
-pub fn replaced<'a>(versions: &'a [VersionView], id: &str) -> Result<Option<&'a VersionView>, &'static str> {
-    const UNKNOWN: &str =
-        "The previous value is not recorded. The key’s history lists the versions that are.";
-    let index = versions.iter().position(|version| version.id == id).ok_or(UNKNOWN)?;
-    if versions[index].gap_before {
-        return Err(UNKNOWN);
-    }
-    if versions[index].created {
-        return Ok(None);
-    }
-    let previous = versions[index + 1..].iter().find(|version| version.state != VersionState::Lost);
-    previous.map(Some).ok_or(UNKNOWN)
 }
 
 #[cfg(test)]
@@ -168,18 +152,5 @@ mod tests {
                 "{fields:?}"
             );
         }
-    }
-
-    #[test]
-    fn unknown_previous_value_is_not_treated_as_absent() {
-        let mut versions = [4, 3, 2, 1].map(|at_s| change("k", "", at_s));
-        versions[0].gap_before = true;
-        versions[2].state = VersionState::Lost;
-        assert_eq!(replaced(&versions, "3"), Ok(Some(&versions[3])));
-        for id in ["4", "1", "evicted"] {
-            assert!(replaced(&versions, id).is_err(), "{id}");
-        }
-        versions[3].created = true;
-        assert_eq!(replaced(&versions, "1"), Ok(None));
     }
 }

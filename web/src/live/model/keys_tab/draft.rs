@@ -137,6 +137,11 @@ impl Draft {
         view.register(&self.effective_key(view)).is_some_and(|entry| entry.kind == Kind::MultiValue)
     }
 
+    /// Returns `true` if the draft replaces the values of a multi-value register, which cannot be undone.
+    pub fn replaces_values(&self, view: &View) -> bool {
+        self.operation == Operation::Set && self.is_multi_value(view)
+    }
+
     /// Returns a warning if the key holds another kind of value, in which case the node will reject
     /// the write.
     fn kind_mismatch(&self, view: &View) -> Option<String> {
@@ -345,6 +350,11 @@ pub fn hint(draft: &Draft, view: &View) -> String {
         Operation::Set if draft.content.is_empty() => "Will be saved as an empty string.".to_owned(),
         Operation::Set if draft.is_multi_value(view) => {
             format!("Will be saved as {what}, which replaces all values.")
+        }
+        Operation::Set
+            if view.register(&draft.effective_key(view)).is_some_and(|entry| entry.expires_us.is_some()) =>
+        {
+            format!("Will be saved as {what}. {}", labels::TTL_WITHOUT_HISTORY)
         }
         Operation::Set => format!("Will be saved as {what}."),
         Operation::Insert if is_blank => "Enter an element.".to_owned(),
