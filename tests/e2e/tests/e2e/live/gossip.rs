@@ -318,6 +318,19 @@ async fn own_cluster_changes_only_through_dialogs_and_masks_secrets() {
     assert_eq!(count(&browser, "[role=menuitem]").await, 1, "only a demo's nodes write and crash");
     press(&browser, ESCAPE).await;
 
+    with_axe(&browser).await;
+    run("set limit 600 --ttl 1h");
+    click(&browser, "gossip-write").await;
+    fill(&browser, &by_testid("gossip-write-key"), " limit ").await;
+    wait_for_text(&browser, "gossip-dialog", &["600", "cannot be undone", "keeps the TTL"]).await;
+    check(&browser, "gossip-write-ttl").await;
+    click(&browser, "gossip-send").await;
+    wait_for_count(&browser, &by_testid("gossip-dialog"), 0).await;
+    until("the write", LIMIT, async || (run("get limit") == "hello").then_some(())).await;
+    let entry: Value = serde_json::from_str(&run("get limit --json")).expect("the output is JSON");
+    assert!(entry["expires_us"].is_u64(), "{entry}");
+    run("del limit");
+
     click(&browser, "gossip-write").await;
     fill(&browser, &by_testid("gossip-write-key"), "db/password").await;
     let keys: Value = serde_json::from_str(&run("keys --json")).expect("the output is JSON");
@@ -326,7 +339,6 @@ async fn own_cluster_changes_only_through_dialogs_and_masks_secrets() {
     wait_for_result(&browser, &["Both nodes in", "1 hop from first"]).await;
     wait_for_row(&browser, "[data-member=second]", &["from first", "value ••••••"]).await;
     assert_eq!(run("get db/password"), "hello");
-    with_axe(&browser).await;
     check(&browser, "gossip-own").await;
     click(&browser, "gossip-configure").await;
     wait_for_element(&browser, &by_testid("live-config-apply")).await;

@@ -319,6 +319,8 @@ async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
         go_to("live").await;
         if is_revoked {
             open_tab(&browser, "events").await;
+            fill(&browser, &by_testid("live-filter-prefix"), "app/").await;
+            wait_for_count(&browser, &by_testid("live-change"), 2).await;
             click(&browser, "live-undo").await;
             wait_for_text(&browser, "live-confirm", &["first-secret"]).await;
             shell(&format!("rumormill revoke {token} --url {}", cluster.url(0)));

@@ -122,15 +122,4 @@ async fn preview_shows_the_real_value_and_says_what_cannot_be_undone() {
     check(&browser, "live-restore-ttl").await;
     run("set limit 600 --ttl 1h");
     wait_for_text(&browser, "live-confirm-error", &["changed"]).await;
-    click(&browser, "live-confirm-no").await;
-
-    open_tab(&browser, "gossip").await;
-    click(&browser, "gossip-write").await;
-    fill(&browser, "#gossip-write-key", " limit ").await;
-    wait_for_text(&browser, "gossip-dialog", &["600", "cannot be undone", "keeps the TTL"]).await;
-    check(&browser, "gossip-write-ttl").await;
-    click(&browser, "gossip-send").await;
-    wait_for_all_nodes(&cluster, "keys/limit", "value", json!("hello")).await;
-    let entry = cluster.get(0, "keys/limit").await.expect("the key exists");
-    assert!(entry["expires_us"].is_u64(), "{entry}");
 }
