@@ -76,7 +76,8 @@ pub(crate) fn read_binary_value(path: &Path) -> Result<Vec<u8>, String> {
 fn read_value_bytes(path: &Path, bytes_max: usize) -> Result<Vec<u8>, String> {
     let bytes = read_up_to(path, bytes_max as u64 + 1)
         .map_err(|error| format!("failed to read {}: {error}", display_name(path)))?;
-    if bytes.is_empty() && path == Path::new("-") {
+    // A redirected file can be empty on purpose.
+    if bytes.is_empty() && path == Path::new("-") && !Path::new("/dev/stdin").is_file() {
         return Err(
             "stdin is empty, as after a failed command; to store an empty value, pass '' as the value"
                 .to_owned(),
