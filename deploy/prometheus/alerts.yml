@@ -45,6 +45,13 @@ groups:
           summary: "{{ $labels.instance }} is missing data"
           description: "Its first sync has stalled. Do not restart other nodes. `rumormill status` shows the progress."
 
+      - alert: RumormillReplicationStalled
+        expr: rumormill_replication_stalled_seconds > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not receive the writes of a peer"
+          description: "`rumormill status` names the peer. The path between them may drop large packets, so check its MTU."
+
       - alert: RumormillStoresDiffer
         expr: >-
           max by (job) (rumormill_store_version unless on (job, instance) rumormill_leaf_connected)

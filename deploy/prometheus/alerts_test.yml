@@ -56,6 +56,24 @@ tests:
               summary: "Replicas have not converged although there are no writes"
               description: "Check whether a node is rate-limited (rumormill_throttled_total), or uses the tree strategy, which has no anti-entropy repair."
 
+  - name: replication stalls while writes continue
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_store_version{job="rumormill",instance="a"}', values: "7+60x10" }
+      - { series: 'rumormill_store_version{job="rumormill",instance="b"}', values: "7+1x10" }
+      - { series: 'rumormill_replication_stalled_seconds{job="rumormill",instance="a"}', values: "0x10" }
+      - { series: 'rumormill_replication_stalled_seconds{job="rumormill",instance="b"}', values: "0x2 60+60x3 0x3" }
+    alert_rule_test:
+      - { alertname: RumormillReplicationStalled, eval_time: 2m, exp_alerts: [] }
+      - alertname: RumormillReplicationStalled
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rumormill, instance: b }
+            exp_annotations:
+              summary: "b does not receive the writes of a peer"
+              description: "`rumormill status` names the peer. The path between them may drop large packets, so check its MTU."
+      - { alertname: RumormillReplicationStalled, eval_time: 9m, exp_alerts: [] }
+
   - name: a first sync that stalls
     interval: 1m
     input_series:

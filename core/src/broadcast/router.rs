@@ -141,7 +141,7 @@ impl<S: State> Router<'_, S> {
         let members = self.members;
         for (client, hub) in [(own, id), (id, own)] {
             if let Some(client) = members.member(client).filter(|member| member.is_outbound_only()) {
-                return client.hubs().contains(hub);
+                return client.status.is_active() && client.hubs().contains(hub);
             }
         }
         if self.is_client() || members.member(id).is_some_and(Member::is_client) {

@@ -133,6 +133,10 @@ impl TopologyThrottle {
         self.member_list_changed_at = now;
     }
 
+    pub(crate) fn member_list_changed_at(&self) -> Instant {
+        self.member_list_changed_at
+    }
+
     /// Returns `true` if the member list has not changed for a full interval, in addition to the time for which
     /// overloaded nodes batch changes.
     pub(crate) fn is_member_list_stable(&self, inputs: ThrottleInputs, now: Instant) -> bool {

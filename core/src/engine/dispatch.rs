@@ -4,6 +4,7 @@ use super::io::{Input, LinkFailure, Output};
 use super::{Engine, Lifecycle};
 use crate::state::State;
 use crate::time::{Duration, Instant};
+use crate::wire::CloseCode;
 
 /// Minimum delay of a gossip round from which the engine concludes that the process or its machine was
 /// suspended. It is two rounds at the default interval.
@@ -43,12 +44,19 @@ impl<S: State> Engine<S> {
             Input::LinkFailed { link, failure, reason } => {
                 let refused =
                     if failure == LinkFailure::Refused { self.links.dialled_peer(link) } else { None };
+                if failure == LinkFailure::HandshakeStalled {
+                    self.shrink_segments(link);
+                }
                 self.on_link_down(link, None, reason, now);
                 if let Some(peer) = refused {
                     self.on_refused_dial(&peer, now);
                 }
             }
             Input::LinkClosed { link, refusal } => {
+                // The link works in one direction only, which is typical of a large packet in the other.
+                if refusal.code == CloseCode::Silent {
+                    self.shrink_segments(link);
+                }
                 self.on_link_down(link, Some(refusal.code), refusal.reason, now);
             }
             Input::Received { link, frame } => self.on_frame_received(link, &frame, now),

@@ -105,6 +105,8 @@ pub enum LinkFailure {
     NoAnswer,
     /// The host or network is unreachable.
     NoRoute,
+    /// The host accepted the connection, but a later handshake, such as that of TLS, timed out. Its packets may be too large.
+    HandshakeStalled,
 }
 
 /// An action that the driver must perform, returned by [`Engine::poll`](crate::Engine::poll).

@@ -7,6 +7,7 @@
 // | `rounds`, `random_gossip` | the steps of a round, and the choice of its gossip partners; start here |
 // | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 // | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+// | `dead_links`, `urgency` | replacing links that do not respond, and the frames that need a response or a quick retransmission |
 // | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
 // | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
 // | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
@@ -59,7 +60,7 @@ pub use io::{Input, LinkFailure, Output};
 pub use membership::leave::{HANDOFF_TIMEOUT, LEAVE_GRACE, LeaveError};
 pub use membership::members::ForgetError;
 pub use notice::Notice;
-pub use replication::readiness::Readiness;
+pub use replication::readiness::{Readiness, ReplicationStall};
 pub use stats::{Stats, TrafficCounters};
 
 // Names that released programs use.
@@ -77,6 +78,7 @@ use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
 use crate::sync::acks::{AckRequests, AckWaits};
+use crate::sync::stall::StallDetector;
 use crate::sync::{FirstSync, InstanceLists, Outboxes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::Links;
@@ -129,6 +131,7 @@ pub struct Engine<S: State> {
     links: Links,
     outboxes: Outboxes<S>,
     repairs: Repairs,
+    stall_detector: StallDetector<S>,
     first_sync: FirstSync,
     /// When the store last had everything that a peer had.
     caught_up_at: Option<Instant>,
@@ -229,6 +232,7 @@ impl<S: State> Engine<S> {
             links: Links::default(),
             outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
+            stall_detector: StallDetector::new(),
             first_sync: FirstSync::new(has_data, now),
             caught_up_at: None,
             instance_lists: InstanceLists::default(),

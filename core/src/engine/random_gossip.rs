@@ -29,6 +29,13 @@ use alloc::vec::Vec;
 /// unused link (`link_idle_us`).
 const DRAWN_FROM_ALL: u64 = 10;
 
+/// Replaces [`DRAWN_FROM_ALL`] while the cluster is quiet. These dials find failed members that have no healthy neighbour, which
+/// requires several failures, and the first of those ends the quiet.
+const DRAWN_FROM_ALL_WHEN_QUIET: u64 = 60;
+
+/// Number of rounds without a change of the member list after which the cluster is quiet.
+const ROUNDS_UNTIL_QUIET: u64 = 15;
+
 /// Raises the probability of drawing a gossip partner from all members while some are suspected. The
 /// probability is this factor times the suspected fraction of the cluster, and at most one half.
 const SUSPECTS_COUNT: u64 = 4;
@@ -77,15 +84,25 @@ impl<S: State> Engine<S> {
         // connected to them failed too.
         let suspects = self.membership.detector.suspicions.suspects().count() as u64;
         let active = u64::from(self.membership.list().prober_count());
+        let drawn_from_all =
+            if suspects == 0 && self.is_quiet(linked) { DRAWN_FROM_ALL_WHEN_QUIET } else { DRAWN_FROM_ALL };
         let mut partners = Vec::new();
         for _ in 0..count {
-            if self.rng.below(DRAWN_FROM_ALL) > 0
+            if self.rng.below(drawn_from_all) > 0
                 && self.rng.below(active) >= (suspects * SUSPECTS_COUNT).min(active / 2)
             {
                 partners.push(linked[self.rng.below(linked.len() as u64) as usize].clone());
             }
         }
         partners
+    }
+
+    /// Returns `true` if the member list has not changed for a while, and the `linked` peers include the nearest neighbours. Every
+    /// member is then probed over open links.
+    fn is_quiet(&self, linked: &[NodeId]) -> bool {
+        let unchanged_for = self.now.since(self.broadcast.throttle.member_list_changed_at());
+        unchanged_for >= self.config.tuning.interval_us * ROUNDS_UNTIL_QUIET
+            && self.router().nearest_neighbours().iter().all(|id| linked.contains(id))
     }
 
     /// Returns up to `count` distinct random members of the ring, other than this node.

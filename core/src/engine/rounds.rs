@@ -47,6 +47,7 @@ impl<S: State> Engine<S> {
         }
         self.report_rumor_loss(now);
         self.request_late_receipts(now);
+        self.stall_detector.review(&self.state, self.config.tuning.interval_us, now);
     }
 
     /// Contacts suspects, and the members and seeds that may be on the other side of a partition.
@@ -58,8 +59,9 @@ impl<S: State> Engine<S> {
         self.redial_purged_member(now);
     }
 
-    /// Dials the neighbours that broadcasts need, and closes idle links.
+    /// Replaces dead links, dials the neighbours that broadcasts need, and closes idle links.
     fn maintain_links(&mut self, now: Instant) {
+        self.check_unresponsive_links(now);
         self.update_undiallable_members(now);
         let pace = self.throttle_inputs();
         if self.broadcast.throttle.is_member_list_stable(pace, now)

@@ -1,6 +1,7 @@
 //! Builds messages from the outboxes and sends them, as far as the links and the rate limiter allow. The
 //! outboxes are defined in [`sync`](crate::sync).
 
+use super::connections::urgency::FrameClass;
 use super::notice::{ENCODING_ADVICE, Notice};
 use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
@@ -35,6 +36,8 @@ pub(super) struct OutgoingMessage<S: State> {
     pub(super) instances: Option<InstanceSync>,
     /// The state's notes on the message's delta.
     delta_notes: Vec<u8>,
+    /// Whether flow control waits for the receipt, if the message requests one.
+    awaits_receipt: bool,
 }
 
 impl<S: State> OutgoingMessage<S> {
@@ -47,12 +50,18 @@ impl<S: State> OutgoingMessage<S> {
             requests_ack: false,
             instances: None,
             delta_notes: Vec::new(),
+            awaits_receipt: true,
         }
     }
 
     /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
     pub(super) fn empty(cause: Cause) -> Self {
         Self::new(Message::Members { records: Vec::new(), compare: None }, cause)
+    }
+
+    /// Returns the message that tests a link. Its loss must not count as congestion, which would delay failure detection.
+    pub(super) fn link_check() -> Self {
+        Self { awaits_receipt: false, ..Self::empty(Cause::Receipt) }
     }
 }
 
@@ -360,6 +369,7 @@ impl<S: State> Engine<S> {
             requests_ack,
             instances,
             delta_notes,
+            awaits_receipt,
         } = next;
         let instances = instances.map(Record);
         let mut extensions = Extensions {
@@ -387,13 +397,13 @@ impl<S: State> Engine<S> {
         let codec = state.codec;
         let kind = message.kind();
         self.last_frame_number += 1;
-        let frame = Frame { number: self.last_frame_number, message };
+        let numbered = Frame { number: self.last_frame_number, message };
         let is_preview = self.config.preview && codec == Codec::Postcard;
         let encode = |extensions: &Extensions| {
             if is_preview {
-                wire::encode_with_unknown_field(&frame, extensions)
+                wire::encode_with_unknown_field(&numbered, extensions)
             } else {
-                wire::encode_with_extensions(&frame, extensions, codec)
+                wire::encode_with_extensions(&numbered, extensions, codec)
             }
         };
         let mut frame = match encode(&extensions) {
@@ -436,7 +446,7 @@ impl<S: State> Engine<S> {
                 extensions.requests_receipt = true;
                 frame = encode(&extensions);
             }
-            if extensions.requests_receipt {
+            if extensions.requests_receipt && awaits_receipt {
                 state.flow.expect_receipt(self.last_frame_number, self.now);
             }
         }
@@ -446,6 +456,7 @@ impl<S: State> Engine<S> {
             frame = self.patch_digest(link, frame);
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
+        self.on_frame_queued(link, to, FrameClass::of(&numbered.message, cause, &extensions));
     }
 
     /// Reports a message that cannot be sent, and ends the exchange to which it belongs.

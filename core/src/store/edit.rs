@@ -492,6 +492,18 @@ impl Store {
         }
     }
 
+    /// Like [`next_generation_writer`](Self::next_generation_writer), but the increase is at least [`LEAP`]. A driver can therefore
+    /// derive a growing generation of its member from the upper bits.
+    pub(super) fn restarted_writer(&self, writer: &Writer) -> Writer {
+        let next = self.next_generation_writer(writer);
+        match next.generation.0.checked_add(LEAP) {
+            Some(generation) if self.context.last_generation(&next.node) < Some(next.generation) => {
+                Writer { generation: Generation(generation), ..next }
+            }
+            _ => next,
+        }
+    }
+
     fn check_kind(&self, key: &Key, kind: Kind) -> Result<(), WriteError> {
         let kinds = self.visible_kinds(key);
         match kinds.first() {

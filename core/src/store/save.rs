@@ -198,7 +198,7 @@ impl Store {
         // Generations are derived from the wall clock. If the clock has moved backwards, the records can
         // contain a higher generation than `writer`, and a later one must be chosen.
         let is_last = store.context.last_generation(&writer.node).is_none_or(|last| last < writer.generation);
-        let writer = if is_last { writer } else { store.next_generation_writer(&writer) };
+        let writer = if is_last { writer } else { store.restarted_writer(&writer) };
         store.own_writer_index = store.context.intern_writer(&writer);
         store.unconfirmed.restart_tracking_own_writes(store.own_writer_index, 1);
         store.unsaved.was_ever_saved_or_loaded = true;

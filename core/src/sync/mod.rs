@@ -12,6 +12,7 @@ pub(crate) mod lists;
 mod outbox;
 mod pending;
 mod repair;
+pub(crate) mod stall;
 
 pub(crate) use first_sync::FirstSync;
 pub(crate) use instances::{InstanceListOutbox, InstanceLists, publishes_instance_list};

@@ -71,6 +71,10 @@ pub(crate) struct Flow {
     burst: Option<Burst>,
     /// When the driver first reported the frame that is arriving slowly.
     pub(crate) slow_frame_since: Option<Instant>,
+    /// When a receipt, a keep-alive or part of a slow frame last arrived.
+    pub(crate) progressed_at: Instant,
+    /// When the first other frame since then arrived although a receipt was late.
+    pub(crate) ignored_since: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -109,6 +113,8 @@ impl Default for Flow {
             congested_until: Instant::ZERO,
             burst: None,
             slow_frame_since: None,
+            progressed_at: Instant::ZERO,
+            ignored_since: None,
         }
     }
 }
@@ -205,6 +211,12 @@ impl Flow {
             self.window_bytes =
                 capacity.min(2 * self.window_bytes).clamp(WINDOW_BYTES_MIN, FRAME_BYTES_MAX as u64);
         }
+    }
+
+    /// Records a sign that data is moving.
+    pub(crate) fn on_progress(&mut self, now: Instant) {
+        self.progressed_at = now;
+        self.ignored_since = None;
     }
 
     /// Records that the link has delivered data late.

@@ -4,10 +4,12 @@
 //!
 //! A peer can have several links, because two nodes may dial each other concurrently. Both then prefer the
 //! link that the node with the lesser name dialled. The other link is closed only once it is idle, so no
-//! message in flight is lost.
+//! message in flight is lost. A link whose [health](super::health) is in doubt ranks last.
 
 use super::flow::Flow;
-use crate::id::{Address, Incarnation, LinkId, NodeId};
+use super::health::LinkHealth;
+use super::segments::SegmentLimits;
+use crate::id::{Address, Generation, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
 use crate::time::{Duration, Instant};
@@ -69,10 +71,14 @@ pub(crate) struct Link {
     pub(crate) last_received_at: Instant,
     /// The sizes of the frames that the driver has not yet reported as written.
     unsent_frame_sizes: VecDeque<u32>,
+    /// The number of those frames up to and including the last urgent one.
+    frames_until_last_urgent: usize,
     /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
     pub(crate) browser_peer: Option<NodeId>,
     /// Whether this node has sent its `Hello`.
     has_sent_hello: bool,
+    /// The generation from the peer's `Hello`, which identifies its process.
+    pub(crate) peer_generation: Generation,
     /// The feature bits from the peer's `Hello`.
     peer_feature_bits: u64,
     /// Whether the peer was unknown at the handshake, and has not yet sent the origin of its data for
@@ -80,7 +86,12 @@ pub(crate) struct Link {
     is_first_contact: bool,
     /// The link's position in the order in which links were established.
     establishment_order: u64,
+    /// Whether the link has the direction that both ends prefer.
+    has_preferred_direction: bool,
     pub(crate) flow: Flow,
+    pub(crate) health: LinkHealth,
+    /// The limit on TCP segments with which this node has dialled the link.
+    pub(crate) segment_bytes_max: Option<u16>,
     /// The digests that the outbound-only end has sent as patches.
     pub(crate) digest_dictionary: PatchDictionary,
 }
@@ -90,6 +101,23 @@ impl Link {
     pub(crate) fn is_busy(&self) -> bool {
         let bytes: u32 = self.unsent_frame_sizes.iter().sum();
         self.unsent_frame_sizes.len() >= LINK_FRAMES_MAX || bytes >= LINK_BYTES_MAX
+    }
+
+    pub(crate) fn has_urgent_frame(&self) -> bool {
+        self.frames_until_last_urgent > 0
+    }
+
+    /// Marks the frame that was queued last as urgent.
+    pub(crate) fn mark_last_frame_urgent(&mut self) {
+        self.frames_until_last_urgent = self.unsent_frame_sizes.len();
+    }
+
+    /// Returns the incarnation from the peer's handshake, if the link is established.
+    pub(crate) fn incarnation(&self) -> Option<Incarnation> {
+        match self.state {
+            LinkState::Established { incarnation, .. } => Some(incarnation),
+            LinkState::Dialing | LinkState::Greeting => None,
+        }
     }
 
     /// Returns `true` if the peer responds to requests for receipts.
@@ -154,6 +182,7 @@ pub(crate) struct Links {
     dial_backoff_until: Map<NodeId, Instant>,
     /// Members at whose address a different node responded. They are not dialled at that address again.
     addresses_taken_by_other_nodes: Map<NodeId, Option<Address>>,
+    pub(crate) segment_limits: SegmentLimits,
 }
 
 impl Links {
@@ -222,6 +251,22 @@ impl Links {
         links.filter_map(|link| link.peer()).cloned().collect()
     }
 
+    /// Returns the links on which a request has had no response.
+    pub(crate) fn awaiting_response(&self) -> Vec<LinkId> {
+        self.table.iter().filter(|(_, link)| link.health.awaits_response()).map(|(id, _)| *id).collect()
+    }
+
+    /// Returns the links whose peer has ignored a request for a receipt for `span`. Returns none if any link has made progress in that
+    /// time, because its transfer may fill the way out of this node.
+    pub(crate) fn blocked_outwards(&self, span: Duration, now: Instant) -> Vec<LinkId> {
+        let is_old = |at: Instant| now.since(at) >= span;
+        if !self.table.values().all(|link| is_old(link.flow.progressed_at)) {
+            return Vec::new();
+        }
+        let blocked = self.table.iter().filter(|(_, link)| link.flow.ignored_since.is_some_and(is_old));
+        blocked.map(|(id, _)| *id).collect()
+    }
+
     /// Returns the peers that have an established link.
     pub(crate) fn peers(&self) -> Set<NodeId> {
         self.by_peer.keys().cloned().collect()
@@ -284,12 +329,17 @@ impl Links {
                 last_used_at: now,
                 last_received_at: now,
                 unsent_frame_sizes: unsent,
+                frames_until_last_urgent: 0,
                 browser_peer: None,
                 has_sent_hello: false,
+                peer_generation: Generation::default(),
                 peer_feature_bits: 0,
                 is_first_contact: false,
                 establishment_order: 0,
+                has_preferred_direction: false,
                 flow: Flow::default(),
+                health: LinkHealth::default(),
+                segment_bytes_max: None,
                 digest_dictionary: PatchDictionary::default(),
             }),
         );
@@ -335,9 +385,27 @@ impl Links {
 
     /// Records that a frame was received, which also resets the idle timer.
     pub(crate) fn on_received(&mut self, id: LinkId, now: Instant) {
+        let Some(link) = self.table.get_mut(&id) else { return };
+        link.last_used_at = now;
+        link.last_received_at = now;
+        let was_doubted = link.health.is_doubted;
+        link.health.on_received(now);
+        if was_doubted {
+            self.rank_links_of_peer(id);
+        }
+    }
+
+    /// Prefers the peer's other links until this one receives anything.
+    pub(crate) fn doubt(&mut self, id: LinkId) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.last_used_at = now;
-            link.last_received_at = now;
+            link.health.is_doubted = true;
+            self.rank_links_of_peer(id);
+        }
+    }
+
+    fn rank_links_of_peer(&mut self, id: LinkId) {
+        if let Some(peer) = self.get(id).and_then(Link::peer).cloned() {
+            self.set_peer_links(&peer, self.established_to(&peer).to_vec());
         }
     }
 
@@ -352,6 +420,7 @@ impl Links {
     pub(crate) fn on_written(&mut self, id: LinkId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.unsent_frame_sizes.pop_front();
+            link.frames_until_last_urgent = link.frames_until_last_urgent.saturating_sub(1);
         }
     }
 
@@ -361,6 +430,7 @@ impl Links {
         id: LinkId,
         own: &NodeId,
         peer: &NodeId,
+        generation: Generation,
         incarnation: Incarnation,
         features: u64,
     ) {
@@ -368,6 +438,9 @@ impl Links {
         if let Some(link) = self.table.get_mut(&id) {
             link.state = LinkState::Established { peer: peer.clone(), incarnation };
             link.establishment_order = self.established_count;
+            link.has_preferred_direction = matches!(id, LinkId::Dialed(_)) == (own < peer);
+            link.health.established_at = link.last_received_at;
+            link.peer_generation = generation;
             link.peer_feature_bits = features;
             self.pending_dials.remove(&id);
             if features & wire::OUTBOUND_ONLY != 0 {
@@ -376,16 +449,17 @@ impl Links {
         }
         self.dial_backoff_until.remove(peer);
         self.addresses_taken_by_other_nodes.remove(peer);
-        let dialed_here_is_preferred = own < peer;
         let mut links = self.established_to(peer).to_vec();
         links.push(id);
-        let rank = |id: &LinkId| (matches!(id, LinkId::Dialed(_)) != dialed_here_is_preferred, *id);
-        sort_by(&mut links, |a, b| rank(a).cmp(&rank(b)));
         self.set_peer_links(peer, links);
     }
 
-    /// Replaces the established links of a peer. The preferred one is first.
-    fn set_peer_links(&mut self, peer: &NodeId, ids: Vec<LinkId>) {
+    /// Replaces the established links of a peer, and sorts them so that the preferred one is first.
+    fn set_peer_links(&mut self, peer: &NodeId, mut ids: Vec<LinkId>) {
+        let rank = |id: &LinkId| {
+            self.get(*id).map(|link| (link.health.is_doubted, !link.has_preferred_direction, *id))
+        };
+        sort_by(&mut ids, |a, b| rank(a).cmp(&rank(b)));
         let link = ids.first().and_then(|id| self.get(*id));
         let Some(&Link { state: LinkState::Established { incarnation, .. }, peer_feature_bits, .. }) = link
         else {
@@ -471,8 +545,9 @@ impl Links {
         self.dial_backoff_until.get(peer).is_some_and(|until| now < *until)
     }
 
-    /// Removes the backoffs that have expired.
-    pub(crate) fn expire_backoffs(&mut self, now: Instant) {
+    /// Removes the backoffs and the limits on segments that have expired.
+    pub(crate) fn expire_dial_restrictions(&mut self, now: Instant) {
+        self.segment_limits.expire(now);
         self.dial_backoff_until.retain(|_, until| now < *until);
     }
 
@@ -577,7 +652,7 @@ mod tests {
             links.accept(link, since);
         }
         assert!(links.on_up(link, Codec::default(), since));
-        links.establish(link, &id("m"), &id(peer), Incarnation(1), 0);
+        links.establish(link, &id("m"), &id(peer), Generation(1), Incarnation(1), 0);
         link
     }
 
@@ -610,7 +685,7 @@ mod tests {
         links.mark_as_browser_client(browser, id("tab"));
         let site = LinkId::Accepted(2);
         links.accept(site, at(0));
-        links.establish(site, &id("m"), &id("site"), Incarnation(1), wire::OUTBOUND_ONLY);
+        links.establish(site, &id("m"), &id("site"), Generation(1), Incarnation(1), wire::OUTBOUND_ONLY);
         let counts = |links: &Links| {
             [links.node_link_count(), links.browser_link_count(), links.outbound_only_link_count()]
         };

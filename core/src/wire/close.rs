@@ -32,7 +32,7 @@ pub enum CloseCode {
     NameTaken,
     /// A link to a later incarnation of the peer replaces this one.
     Superseded,
-    /// The peer is unresponsive and has been marked as down.
+    /// The link has stopped responding, or its peer has been marked as down.
     Silent,
     /// The peer is not reading from the link.
     Stalled,

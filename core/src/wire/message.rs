@@ -642,7 +642,7 @@ pub enum Cause {
     Missed,
     /// The peer sent a duplicate rumor.
     Duplicate,
-    /// The message confirms that data is arriving.
+    /// The message confirms that data is arriving, or requests such a confirmation.
     Receipt,
 }
 

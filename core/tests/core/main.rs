@@ -4,6 +4,7 @@ mod snapshots;
 mod clock_corrections;
 mod custom_state;
 mod driver_mistakes;
+mod dead_links;
 mod deaths;
 mod down_members;
 mod leave;

@@ -281,6 +281,33 @@ fn moved_node_that_arrives_on_two_links_is_admitted_on_both() {
     assert!(!net.closes.iter().any(|close| is_error(close.code)), "{:?}", net.closes);
 }
 
+/// After a power failure, the peers still have links to the previous process.
+#[test]
+fn node_whose_clock_is_behind_keeps_its_name_after_a_power_failure() {
+    for (place, outage_s) in [("b", 0), ("b", 2), ("b", 30), ("twin", 0), ("twin", 2), ("twin", 30)] {
+        let mut net = Net::empty();
+        for name in ABCDE {
+            net.start(config(name, if name == "a" { &[] } else { &["a"] }, Tuning::default()), 1_000);
+        }
+        net.run(Duration::from_secs(3));
+        net.cut_power("b");
+        net.run(Duration::from_secs(outage_s));
+        let mut restarted = EngineConfig {
+            id: id("b"),
+            generation: Generation(5),
+            ..config(place, &["a", "c"], Tuning::default())
+        };
+        restarted.join.push(rumormill_core::Address::new("ws://a/gossip#alias").expect("a valid address"));
+        net.add_as(id(place), restarted, Store::new(id("b"), Generation(5)));
+        net.run(Duration::from_secs(15));
+        assert!(!net.engine(place).is_stopped(), "at {place} after {outage_s} s");
+        for at in ["a", "c", "d", "e"] {
+            let Member { status, generation, .. } = record(&net, at, "b");
+            assert_eq!((status, generation), (Status::Alive, Generation(5)), "at {place} after {outage_s} s");
+        }
+    }
+}
+
 /// A node that replaces a failed member keeps that member's name (hashicorp/consul #4879).
 #[test]
 fn replacement_keeps_the_name_when_the_old_node_resumes() {

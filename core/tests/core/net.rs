@@ -52,6 +52,7 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) closes: Vec<LinkClose>,
     /// The address of every dial attempt, oldest first.
     pub(crate) dials: Vec<Address>,
+    pub(crate) urgent_frame_count: usize,
     /// Ordered pairs of partitioned nodes. Frames between them are dropped silently and dials time out.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
     /// Addresses to which a dial fails only after five seconds.
@@ -150,6 +151,7 @@ impl<S: State> Net<S> {
             events: Vec::new(),
             closes: Vec::new(),
             dials: Vec::new(),
+            urgent_frame_count: 0,
             cuts: BTreeSet::new(),
             silent_addresses: BTreeSet::new(),
             silent_dials: VecDeque::new(),
@@ -193,6 +195,18 @@ impl<S: State> Net<S> {
             self.break_link(&end);
         }
         self.settle();
+    }
+
+    /// Stops a node without closing its links.
+    pub(crate) fn cut_power(&mut self, name: &str) {
+        self.engines.remove(&id(name));
+        self.links.retain(|(here, _), (there, _)| *here != id(name) && *there != id(name));
+    }
+
+    /// Makes the present links between two nodes drop all frames and closes. New links work.
+    pub(crate) fn forget_links(&mut self, a: &str, b: &str) {
+        let pair = [id(a), id(b)];
+        self.links.retain(|(here, _), (there, _)| !pair.contains(here) || !pair.contains(there));
     }
 
     pub(crate) fn cut(&mut self, left: &[&str], right: &[&str]) {
@@ -318,6 +332,7 @@ impl<S: State> Net<S> {
                 Output::Dial { link, address: to } => self.dial(id.clone(), link, &to),
                 Output::Send { link, frame } => {
                     let end = (id.clone(), link);
+                    self.urgent_frame_count += usize::from(self.engines[id].has_urgent_frame(link));
                     self.queue.push_back((id.clone(), Input::Sent { link }));
                     if let Some(heard) = self.heard.get_mut(&end) {
                         heard.push(frame.clone());

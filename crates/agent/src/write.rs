@@ -5,13 +5,24 @@ use crate::convert::Entry;
 use crate::error::{FlushError, NotReady, Stopped};
 use crate::reserved::is_reserved;
 use rumormill_api::{EntryView, exact};
+use rumormill_core::membership::member::AHEAD_MAX;
 use rumormill_core::store::{
     Addition, InvalidKey, InvalidValue, Key, RESERVED_PREFIX, Store, Value, WriteError,
 };
-use rumormill_core::{Engine, Instant, Kind, Status};
+use rumormill_core::{Engine, Generation, Instant, Kind, Status, Writer};
 use std::time::Duration;
 
 pub use rumormill_api::sample::WRITER_RANDOM_BITS;
+
+/// Returns the generation of a node that starts at `start_unix_ms`, and whose store writes as `writer`.
+///
+/// A loaded store has a later writer than all those of its data directory, so the generation grows even if the clock is behind.
+pub fn member_generation(writer: &Writer, start_unix_ms: u64) -> Generation {
+    let stored_ms = writer.generation.0 >> WRITER_RANDOM_BITS;
+    // Peers would reject the node permanently, and only a faulty peer can have supplied such a writer.
+    let is_plausible = stored_ms.saturating_sub(start_unix_ms) < AHEAD_MAX / 2;
+    Generation(if is_plausible { stored_ms.max(start_unix_ms) } else { start_unix_ms })
+}
 
 /// Maximum TTL: one year.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);

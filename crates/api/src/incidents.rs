@@ -32,7 +32,7 @@ pub struct IncidentView {
     pub service: Option<String>,
     /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, `merged` for a merge,
     /// `disk-fault` for the service `data directory`, `held` for the service `old data`, `refused` for the service
-    /// `other cluster`, and `disconnected` for a leaf's service `hub connection`.
+    /// `other cluster`, `stalled` for the service `missing writes`, and `disconnected` for a leaf's service `hub connection`.
     pub state: String,
     /// The latest connection error for a member, the latest reason that a service reported, or a description
     /// of the merge. Empty if unknown.

@@ -71,5 +71,5 @@ pub use observe::{
     ServerMessage, TimedRequest,
 };
 pub use role::{Role, UnknownRole};
-pub use sync::{PARTIAL_DATA_HEADER, SyncView};
+pub use sync::{PARTIAL_DATA_HEADER, StallView, SyncView};
 pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};

@@ -1,6 +1,6 @@
-//! The state of a node's first sync, as reported by `GET status` and by a 503 response.
+//! The state of a node's first sync and of its later repairs, as reported by `GET status` and by a 503 response.
 
-use rumormill_core::engine::{SyncState, SyncStatus};
+use rumormill_core::engine::{ReplicationStall, SyncState, SyncStatus};
 use rumormill_core::{Address, Instant, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -57,6 +57,46 @@ pub struct SyncView {
     /// Whether the node is a leaf that has not received its keys yet. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_hub: bool,
+    /// Set if the node has lacked a peer's writes for a minute without progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stall: Option<StallView>,
+}
+
+/// Replication that makes no progress, although the peer responds.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct StallView {
+    /// A peer whose writes do not arrive.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub peer: NodeId,
+    /// Milliseconds since the last progress.
+    pub duration_ms: u64,
+    /// Whether the node can complete a repair with no peer. It then fails `/readyz?complete`.
+    pub cut_off: bool,
+}
+
+impl StallView {
+    /// The likely cause of a stall, and how to confirm it.
+    pub const ADVICE: &str =
+        "the path may drop large packets, so check the MTU, for example with `ping -M do -s 1472`";
+}
+
+impl From<ReplicationStall> for StallView {
+    fn from(stall: ReplicationStall) -> Self {
+        Self { peer: stall.peer, duration_ms: stall.duration.as_millis(), cut_off: stall.is_cut_off }
+    }
+}
+
+/// Formats as, for example, `the writes of n1 have not arrived for 75 s`.
+impl fmt::Display for StallView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the writes of {} have not arrived for {} s", self.peer, self.duration_ms / 1_000)?;
+        if self.cut_off {
+            write!(f, ", and no repair with another peer has completed")?;
+        }
+        Ok(())
+    }
 }
 
 impl SyncView {
@@ -78,7 +118,13 @@ impl SyncView {
             awaited_seeds: Vec::new(),
             held_by: None,
             awaits_hub: false,
+            stall: None,
         }
+    }
+
+    /// Returns `true` if the node lacks writes, and can complete a repair with no peer.
+    pub fn is_cut_off(&self) -> bool {
+        self.stall.as_ref().is_some_and(|stall| stall.cut_off)
     }
 
     /// Returns what an operator can do about missing data that does not arrive by waiting a moment.
@@ -91,6 +137,8 @@ impl SyncView {
             )
         } else if self.state == SyncState::Incomplete {
             Some("reconnect a node that has the data; if the data is lost, run `rumormill accept-loss`")
+        } else if self.stall.is_some() {
+            Some(StallView::ADVICE)
         } else {
             None
         }
@@ -117,6 +165,9 @@ impl fmt::Display for SyncView {
         if self.awaits_hub {
             return write!(f, "{} (this leaf has not received its keys from a hub yet)", self.state);
         }
+        if let (SyncState::Synced, Some(stall)) = (self.state, &self.stall) {
+            return write!(f, "behind ({stall})");
+        }
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
@@ -124,7 +175,8 @@ impl fmt::Display for SyncView {
         let empty = self
             .may_lack_data
             .then(|| "but it has received no data and has reached none of its seeds".to_owned());
-        let details: Vec<String> = [progress, stall, alone, empty].into_iter().flatten().collect();
+        let behind = self.stall.as_ref().map(StallView::to_string);
+        let details: Vec<String> = [progress, stall, alone, empty, behind].into_iter().flatten().collect();
         match details.is_empty() {
             true => write!(f, "{}", self.state),
             false => write!(f, "{} ({})", self.state, details.join(", ")),

@@ -14,9 +14,9 @@ use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 
-/// Maximum number of connection requests queued for a paused or slow process. Further requests time out. This
-/// was the default of `somaxconn` before Linux 5.4.
-pub(crate) const BACKLOG_MAX: u32 = 128;
+/// Maximum number of connection requests queued for a paused or slow process. Further requests time out. Native
+/// nodes listen with this backlog.
+pub(crate) const BACKLOG_MAX: u32 = 1_024;
 
 /// An item queued for a paused or slow process.
 #[derive(Debug, Clone)]

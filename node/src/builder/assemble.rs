@@ -27,11 +27,11 @@ use rumormill_agent::capacity::default_memory_max;
 use rumormill_agent::misconfiguration::{check_address, check_listener};
 use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::services::network_checks_max;
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::write::{member_generation, to_engine_duration};
 use rumormill_agent::{Agent, AgentConfig};
 use rumormill_api::Protection;
 use rumormill_core::engine::OUTBOUND_PEERS_MAX;
-use rumormill_core::{Address, Engine, EngineConfig, Generation, Instant, Store, TraceEvent};
+use rumormill_core::{Address, Engine, EngineConfig, Instant, Store, TraceEvent};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
@@ -61,7 +61,7 @@ impl NodeBuilder {
         clock: Clock,
     ) -> Result<PreparedAgent, StartError> {
         let Storage { recovered, rejoin_addresses, files } = storage;
-        let generation = Generation(clock.start_unix_ms());
+        let generation = member_generation(recovered.store.writer(), clock.start_unix_ms());
         let traces_always = tracing::enabled!(target: log::TARGET, tracing::Level::DEBUG);
         let id = recovered.store.writer().node.clone();
         let config = EngineConfig {

@@ -43,6 +43,7 @@ impl NodeBuilder {
             own_address: None,
             proofs: Some(Arc::new(KeyProofs::new(&PROCESS_KEYS, self.cluster_name()))),
             clock: Clock::start(),
+            segment_bytes_max: None,
         };
         let mut checks = Vec::new();
         for seed in seeds {

@@ -182,7 +182,7 @@ async fn connect(
     addresses: &[SocketAddr],
     source: CheckOrigin<'_>,
 ) -> Result<Stream, ProbeError> {
-    let connected = tcp::connect(addresses).await;
+    let connected = tcp::connect(addresses, None).await;
     let stream = connected.map_err(|cause| ProbeError::Connect { address: target.address(), cause })?;
     let Some(http) = target.http.as_ref().filter(|http| http.is_tls()) else { return Ok(Box::new(stream)) };
     let is_declared = matches!(source, CheckOrigin::Declared { .. });

@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -61,7 +61,7 @@ impl DnsServer {
     /// # Errors
     /// Fails if the port is in use or the address is not local.
     pub async fn bind(listen: &str) -> io::Result<Self> {
-        let tcp = ExclusiveListener::new(TcpListener::bind(listen).await?);
+        let tcp = ExclusiveListener::bind(lookup_host(listen).await?)?;
         let local = tcp.local_addr()?;
         Ok(Self {
             udp: udp::Socket::bind(local).await?,

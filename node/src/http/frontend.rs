@@ -12,7 +12,7 @@ use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::server;
 use crate::handle::{NodeHandle, ShutdownGuard};
-use crate::os::sockets::{ExclusiveListener, lengthen_accept_queue};
+use crate::os::sockets::ExclusiveListener;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::Router;
@@ -24,7 +24,7 @@ use prometheus::Registry;
 use rumormill_api::Role;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use tokio::net::{TcpListener, TcpSocket, lookup_host};
+use tokio::net::{TcpSocket, lookup_host};
 
 pub(crate) use super::auth::authorization::{AffectedKeys, Permissions};
 
@@ -109,9 +109,7 @@ pub(crate) async fn bind(listen: &str) -> io::Result<ExclusiveListener> {
     if TcpSocket::new_v6().is_err() {
         places = places.into_iter().map(without_ipv6_wildcard).collect();
     }
-    let socket = TcpListener::bind(&places[..]).await?;
-    lengthen_accept_queue(&socket);
-    Ok(ExclusiveListener::new(socket))
+    ExclusiveListener::bind(places)
 }
 
 /// Replaces `[::]` with `0.0.0.0`, so that it also means all addresses on a system without IPv6.

@@ -103,6 +103,8 @@ pub(crate) struct Route {
     pub(crate) proxy: Option<Proxy>,
     /// The addresses of the proxy, or else of the server.
     first_hop: Vec<SocketAddr>,
+    /// The limit on the TCP segments of the first hop.
+    pub(crate) segment_bytes_max: Option<u16>,
 }
 
 impl Route {
@@ -157,13 +159,13 @@ impl Connector {
             (None, None) => resolver::look_up(&server.host, server.port).await,
         };
         let first_hop = first_hop.map_err(|error| first_hop_error(proxy.as_ref(), error))?;
-        Ok(Route { server, proxy, first_hop })
+        Ok(Route { server, proxy, first_hop, segment_bytes_max: None })
     }
 
     /// Connects to the server. With a cluster key, an HTTPS connection continues through the node's tunnel.
     pub(crate) async fn connect(&self, route: &Route, has_key: bool) -> Result<Transport, ConnectError> {
         let unreachable = |error| first_hop_error(route.proxy.as_ref(), error);
-        let socket = tcp::connect(&route.first_hop).await.map_err(unreachable)?;
+        let socket = tcp::connect(&route.first_hop, route.segment_bytes_max).await.map_err(unreachable)?;
         // Handshakes, requests and most frames are small, so Nagle's algorithm would only delay them.
         socket.set_nodelay(true).map_err(unreachable)?;
         let first_hop = socket.peer_addr().map_err(unreachable)?;

@@ -1,5 +1,6 @@
 //! Connects to a host that has several addresses, some of which may be unreachable (RFC 8305).
 
+use crate::os::sockets;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use std::io;
@@ -12,8 +13,11 @@ use tokio::time::sleep;
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// Returns the first connection that succeeds, or the last error.
-pub(crate) async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    race(addresses, TcpStream::connect).await
+pub(crate) async fn connect(
+    addresses: &[SocketAddr],
+    segment_bytes_max: Option<u16>,
+) -> io::Result<TcpStream> {
+    race(addresses, |address| sockets::connect(address, segment_bytes_max)).await
 }
 
 async fn race<T, F>(addresses: &[SocketAddr], connect: impl Fn(SocketAddr) -> F) -> io::Result<T>

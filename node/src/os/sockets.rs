@@ -1,12 +1,17 @@
 //! Socket options and limits, and a listener that releases its port.
 
-use std::net::Shutdown;
+use std::io;
+use std::net::{Shutdown, SocketAddr};
 use std::ops::Deref;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 /// A datagram size that fits in the MTU of Linux's loopback interface, or in the default limit of other systems.
 #[cfg(feature = "dns")]
 pub(crate) const LOOPBACK_DATAGRAM_BYTES_MAX: u16 = if cfg!(target_os = "linux") { 65_000 } else { 8_192 };
+
+/// Maximum number of connections that wait until the node accepts them. A further client tries again only after a second, and on
+/// Windows it is refused, which a peer takes as evidence of a crash.
+const QUEUED_CONNECTIONS_MAX: u32 = 1_024;
 
 /// A listener whose port is free as soon as it has been dropped.
 ///
@@ -18,9 +23,16 @@ pub(crate) struct ExclusiveListener {
 }
 
 impl ExclusiveListener {
-    /// Wraps a socket that is not intentionally shared with another process.
-    pub(crate) fn new(socket: TcpListener) -> Self {
-        Self { socket }
+    /// Listens on the first of the addresses that can be bound, or returns the last error.
+    pub(crate) fn bind(addresses: impl IntoIterator<Item = SocketAddr>) -> io::Result<Self> {
+        let mut last_error = io::Error::new(io::ErrorKind::InvalidInput, "the host has no address");
+        for address in addresses {
+            match listen(address) {
+                Ok(socket) => return Ok(Self { socket }),
+                Err(error) => last_error = error,
+            }
+        }
+        Err(last_error)
     }
 }
 
@@ -39,13 +51,35 @@ impl Drop for ExclusiveListener {
     }
 }
 
-/// Lets a burst of connections wait until the node accepts them. By default the kernel queues 128, and each further client
-/// tries again only after a second.
-pub(crate) fn lengthen_accept_queue(listener: &TcpListener) {
-    const QUEUED_CONNECTIONS_MAX: i32 = 1_024;
-    // A system that cannot change the length keeps its default, and the listener works with it.
-    let _ = socket2::SockRef::from(listener).listen(QUEUED_CONNECTIONS_MAX);
+fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = new_socket(address)?;
+    // A restarted node must not wait for its old connections to expire. On Windows, the option would share the port.
+    socket.set_reuseaddr(cfg!(unix))?;
+    socket.bind(address)?;
+    socket.listen(QUEUED_CONNECTIONS_MAX)
 }
+
+/// Opens a connection. A limit on its segments applies to both directions, because the handshake announces it.
+pub(crate) async fn connect(address: SocketAddr, segment_bytes_max: Option<u16>) -> io::Result<TcpStream> {
+    let socket = new_socket(address)?;
+    if let Some(bytes) = segment_bytes_max {
+        limit_segments(&socket, bytes);
+    }
+    socket.connect(address).await
+}
+
+fn new_socket(address: SocketAddr) -> io::Result<TcpSocket> {
+    if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
+}
+
+#[cfg(unix)]
+fn limit_segments(socket: &TcpSocket, bytes: u16) {
+    // Some systems reject the option before the connection exists. The engine then reports the stall.
+    let _ = socket2::SockRef::from(socket).set_tcp_mss(bytes.into());
+}
+
+#[cfg(not(unix))]
+fn limit_segments(_socket: &TcpSocket, _bytes: u16) {}
 
 /// Limits the data that the kernel queues for a client that does not read. By default it queues several megabytes, which
 /// count towards a container's memory. Data in flight is not limited, so fast connections keep their throughput.

@@ -10,7 +10,7 @@ use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::net::link::{
     self, CloseConditions, DialError, Dialler, LinkCommands, LinkEnd, LinkEvent, LinkOpener,
-    OutboundConnection, Rejection,
+    OutboundConnection, QueuedFrame, Rejection,
 };
 use crate::net::progress::ReadProgress;
 use crate::observability::floods::LogThrottle;
@@ -500,6 +500,7 @@ impl<L: Logic> Driver<L> {
             own_address: self.engine().config().address.clone(),
             proofs: self.proofs.clone(),
             clock: self.clock,
+            segment_bytes_max: self.engine().segment_bytes_max(link),
         };
         let span =
             debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %address);
@@ -585,7 +586,8 @@ impl<L: Logic> Driver<L> {
         });
     }
 
-    fn send(&mut self, link: LinkId, frame: Bytes) {
+    fn send(&mut self, link: LinkId, bytes: Bytes) {
+        let frame = QueuedFrame { bytes, is_urgent: self.engine().has_urgent_frame(link) };
         if let Some(line) = self.links.get(&link)
             && line.commands.outgoing_frames.try_send(frame).is_err()
         {

@@ -110,7 +110,7 @@ async fn send(
     loop {
         // The driver drops the queue when it requests a close.
         let mut payload = match inbox.outgoing_frames.recv().await {
-            Some(frame) => Payload::Frame(frame),
+            Some(frame) => Payload::Frame(frame.bytes),
             None => inbox.close_request.try_recv().map_or(Payload::Reset, Payload::Close),
         };
         if !network.is_running(from.process) {

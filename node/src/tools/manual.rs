@@ -19,7 +19,6 @@ use rumormill_core::{
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 
@@ -120,7 +119,7 @@ impl ManualCluster {
         let mut bound = Vec::new();
         for (id, listen) in places {
             let listening =
-                TcpListener::bind(listen).await.and_then(|socket| Ok((socket.local_addr()?, socket)));
+                ExclusiveListener::bind([*listen]).and_then(|socket| Ok((socket.local_addr()?, socket)));
             let (local, socket) =
                 listening.map_err(|source| StartError::Listen { listen: listen.to_string(), source })?;
             if !local.ip().is_loopback() {
@@ -128,7 +127,7 @@ impl ManualCluster {
             }
             bound.push((id.clone(), local, socket));
         }
-        let record = |(id, local, _): &(NodeId, SocketAddr, TcpListener)| {
+        let record = |(id, local, _): &(NodeId, SocketAddr, ExclusiveListener)| {
             Member::new(id.clone(), generation, Status::Alive, Some(gossip_address(*local)))
         };
         let members: Members = bound.iter().map(record).collect();
@@ -154,8 +153,7 @@ impl ManualCluster {
             let done = serving.clone();
             tokio::spawn(async move {
                 let router = http::gossip_only_router(acceptor);
-                let listener = ExclusiveListener::new(socket);
-                http::serve(listener, router, None, async move { stop.stop_requested().await }).await;
+                http::serve(socket, router, None, async move { stop.stop_requested().await }).await;
                 done.close();
             });
             nodes.push(ManualNode { id, local_addr: local, caller, server_exit: serving });

@@ -9,7 +9,7 @@ use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::Instant;
 use crate::transport::flow::Flow;
-use crate::wire::{Cause, Extensions, Frame};
+use crate::wire::{Cause, Extensions, Frame, Message};
 
 impl<S: State> Engine<S> {
     /// Reports that a frame is arriving slowly, which shows that the link is alive.
@@ -23,12 +23,14 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.get_mut(id) else { return };
         let Some(peer) = link.peer().cloned() else { return };
         link.flow.on_late_delivery(now);
+        link.flow.on_progress(now);
         link.flow.slow_frame_since.get_or_insert(now);
         self.links.on_received(id, now);
         self.resolve_probe(&peer);
         self.repairs.on_slow_delivery(&peer, now);
         if !self.links.is_browser_client(&peer) {
             self.first_sync.on_slow_delivery(now);
+            self.stall_detector.on_progress(now);
         }
         self.send_message(id, &peer, OutgoingMessage::empty(Cause::Receipt));
         self.protect_against_blocked_downlink(id, now);
@@ -47,6 +49,16 @@ impl<S: State> Engine<S> {
         link.flow.slow_frame_since = None;
         if link.flow.is_receipt_late(self.now) {
             link.flow.on_late_delivery(self.now);
+            link.flow.ignored_since.get_or_insert(self.now);
+        }
+        let is_keep_alive = matches!(&frame.message, Message::Members { records, compare: None } if records.is_empty())
+            && *extensions
+                == Extensions {
+                    tree_fallback_seconds: extensions.tree_fallback_seconds,
+                    ..Extensions::default()
+                };
+        if is_keep_alive || extensions.receipt != 0 {
+            link.flow.on_progress(self.now);
         }
         let needs_keep_alive =
             frame.message.kind().is_payload() && link.flow.on_payload(bytes as u64, self.now);

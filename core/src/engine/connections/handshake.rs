@@ -13,7 +13,7 @@ use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::transport::flow::Flow;
-use crate::transport::links::{DialTarget, LinkState};
+use crate::transport::links::{DialTarget, Link};
 use crate::wire::{self, Cause, CloseCode, CloseReason, Codec, Hello, Message, MessageKind, SyncFlag};
 
 /// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
@@ -76,12 +76,23 @@ impl<S: State> Engine<S> {
         hello: Hello,
         bytes: usize,
     ) -> Result<(), CloseReason> {
-        let own = self.membership.own().clone();
         let target = self.links.get(id).and_then(|link| link.target.clone());
         self.check_intended_endpoints(target.as_ref(), &hello)?;
         if self.suspend_hello_on_name_conflict(id, &hello, bytes) {
             return Ok(());
         }
+        self.complete_handshake(id, hello, bytes)
+    }
+
+    /// Establishes a link whose peer may use the name in its `Hello`.
+    pub(in crate::engine) fn complete_handshake(
+        &mut self,
+        id: LinkId,
+        hello: Hello,
+        bytes: usize,
+    ) -> Result<(), CloseReason> {
+        let own = self.membership.own().clone();
+        let target = self.links.get(id).and_then(|link| link.target.clone());
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
         let is_outbound_only = features & wire::OUTBOUND_ONLY != 0;
         if is_outbound_only && address.is_some() {
@@ -94,6 +105,12 @@ impl<S: State> Engine<S> {
             }
             if self.membership.list().member(&peer).is_some_and(|known| !known.is_light_client()) {
                 return Err(CloseReason::new(CloseCode::NameTaken, "the name belongs to a node"));
+            }
+            if self.is_linked_to_later_generation(&peer, generation, incarnation) {
+                return Err(CloseReason::new(
+                    CloseCode::NameTaken,
+                    "a node that started later has this name",
+                ));
             }
         }
         let mut greeting =
@@ -115,12 +132,6 @@ impl<S: State> Engine<S> {
                 self.seeds.mark_as_own_address(address);
             }
             return Err(self.on_own_name_hello(greeting, features));
-        }
-        let is_replaced =
-            self.membership.list().member(&peer).is_some_and(|known| known.generation > generation)
-                && self.links.incarnation(&peer).is_some_and(|linked| linked > incarnation);
-        if is_replaced {
-            return Err(CloseReason::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
         if let Some(DialTarget::Seed(address)) = &target
             && self.links.preferred(&peer).is_some()
@@ -145,7 +156,11 @@ impl<S: State> Engine<S> {
         self.close_earlier_incarnation_links(&peer, incarnation);
         let dialed = matches!(id, LinkId::Dialed(_));
         let was = self.membership.list().status(&peer);
-        self.links.establish(id, &own.id, &peer, incarnation, features);
+        // This precedes the establishment, because a `Down` record closes the member's links.
+        if let Some(record) = self.membership.on_purged_member_hello(&greeting) {
+            self.merge_member(record);
+        }
+        self.links.establish(id, &own.id, &peer, generation, incarnation, features);
         if (is_outbound_only || self.is_outbound_only())
             && let Some(link) = self.links.get_mut(id)
             && link.has_receipts()
@@ -169,9 +184,6 @@ impl<S: State> Engine<S> {
         if own.status == Status::Joining {
             self.merge_and_broadcast_member(Member { status: Status::Alive, ..own }, None);
         }
-        if let Some(record) = self.membership.on_purged_member_hello(&greeting) {
-            self.merge_member(record);
-        }
         let has_newer = self
             .membership
             .list()
@@ -194,6 +206,7 @@ impl<S: State> Engine<S> {
             self.outbox(&peer)
                 .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Join });
         }
+        self.check_older_links(id, &peer, generation);
         self.announce_leave(&peer, self.now);
         self.broadcast.throttle.on_link_up(&peer, is_new);
         let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
@@ -263,8 +276,7 @@ impl<S: State> Engine<S> {
 
     fn close_earlier_incarnation_links(&mut self, peer: &NodeId, incarnation: Incarnation) {
         for link in self.links.established_to(peer).to_vec() {
-            let state = self.links.get(link).map(|link| &link.state);
-            if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {
+            if self.links.get(link).and_then(Link::incarnation).is_some_and(|old| old < incarnation) {
                 self.close(link, CloseReason::new(CloseCode::Superseded, "a newer link replaces this one"));
             }
         }

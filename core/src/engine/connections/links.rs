@@ -51,7 +51,9 @@ impl<S: State> Engine<S> {
             return false;
         }
         self.stats.dials += 1;
+        let segment_bytes_max = self.links.segment_limits.bytes_max(&address);
         let link = self.links.dial(target, now);
+        self.links.get_mut(link).expect("the link has just been added").segment_bytes_max = segment_bytes_max;
         self.outputs.push_back(Output::Dial { link, address });
         true
     }
@@ -179,6 +181,11 @@ impl<S: State> Engine<S> {
         reason: Cow<'static, str>,
         now: Instant,
     ) {
+        match code {
+            Some(CloseCode::Silent) => drop(self.record_dead_link(id)),
+            Some(CloseCode::Timeout) => self.shrink_segments(id),
+            _ => {}
+        }
         let Some(link) = self.links.remove(id) else { return };
         let is_replaced = code == Some(CloseCode::NameTaken)
             && link.browser_peer.is_none()
@@ -261,7 +268,7 @@ impl<S: State> Engine<S> {
     ///
     /// If this node was restored from a snapshot, all of its links break. A response on an old link rules
     /// that out.
-    fn probe_peers_after_link_break(&mut self) {
+    pub(in crate::engine) fn probe_peers_after_link_break(&mut self) {
         if self.links.record_link_break() {
             let peers = self.links.peers();
             let (after, before): (Vec<_>, Vec<_>) = peers.iter().partition(|peer| **peer > self.config.id);
@@ -432,6 +439,7 @@ impl<S: State> Engine<S> {
     /// Closes the links to a member that is down.
     pub(in crate::engine) fn close_links_to_down_member(&mut self, peer: &NodeId) {
         for link in self.links.established_to(peer).to_vec() {
+            self.record_dead_link(link);
             self.probe_peers_after_link_break();
             self.close(link, CloseReason::new(CloseCode::Silent, "the peer is unresponsive"));
         }
@@ -439,12 +447,15 @@ impl<S: State> Engine<S> {
 
     /// Closes idle links that are not needed, and links whose handshake has timed out.
     pub(in crate::engine) fn close_unused_links(&mut self, now: Instant) {
-        self.links.expire_backoffs(now);
+        self.links.expire_dial_restrictions(now);
         let link_idle = self.config.tuning.link_idle_us;
         let router = self.router();
         let neighbours = router.neighbours();
         let unneeded = self.links.links_to_close(link_idle, |peer| router.needs_link(peer, &neighbours), now);
         for (id, refusal) in unneeded {
+            if refusal.code == CloseCode::Timeout {
+                self.shrink_segments(id);
+            }
             self.close(id, refusal);
         }
     }

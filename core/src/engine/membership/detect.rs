@@ -271,12 +271,10 @@ impl<S: State> Engine<S> {
     }
 
     fn mark_down(&mut self, record: Member) {
-        let id = record.id.clone();
         self.merge_and_broadcast_member(
             Member { status: Status::Down, accusers: Vec::new(), ..record },
             None,
         );
-        self.close_links_to_down_member(&id);
     }
 
     /// Returns the connected peers that may be able to reach the target.

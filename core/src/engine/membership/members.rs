@@ -111,6 +111,9 @@ impl<S: State> Engine<S> {
         if status == Status::Suspect {
             self.notify_and_probe_suspect(id);
         }
+        if status == Status::Down {
+            self.close_links_to_down_member(id);
+        }
         if !status.is_active() {
             self.status_reports.remove(id);
             self.outboxes.clear(id);

@@ -1,13 +1,14 @@
-//! Handles a joining node whose name belongs to a member at another address.
+//! Handles a node whose name belongs to a member at another address, or to a connected member that started later.
 //!
 //! The handshake is suspended while the member is probed. If the member responds, it keeps the name,
-//! regardless of which node started first. Otherwise the joining node is admitted. `membership::refutation`
+//! regardless of which node started first. Otherwise the node is admitted: an open link proves nothing after a power
+//! failure, and the node's clock may be behind. `membership::refutation`
 //! handles conflicts between two existing members, for example after a partition.
 
 use crate::base::record::Record;
 use crate::engine::Engine;
 use crate::engine::send::OutgoingMessage;
-use crate::id::{LinkId, NodeId};
+use crate::id::{Generation, Incarnation, LinkId, NodeId};
 use crate::membership::member::{Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
@@ -51,7 +52,15 @@ impl<S: State> Engine<S> {
         });
         let name = hello.node.clone();
         let is_browser_client = self.links.get(link).is_some_and(|link| link.browser_peer.is_some());
-        if hello.features & wire::JOINS == 0 || !has_name || is_browser_client || name == self.config.id {
+        let is_contested = (has_name && hello.features & wire::JOINS != 0)
+            || self.is_linked_to_later_generation(&name, hello.generation, hello.incarnation);
+        // The probe would reach the claimant itself.
+        let is_admitted = self
+            .links
+            .preferred(&name)
+            .and_then(|id| self.links.get(id))
+            .is_some_and(|link| link.peer_generation == hello.generation);
+        if !is_contested || is_admitted || is_browser_client || name == self.config.id {
             return false;
         }
         if self.links.preferred(&name).is_some() {
@@ -70,6 +79,17 @@ impl<S: State> Engine<S> {
             admit_at: until,
         });
         true
+    }
+
+    /// Returns `true` if this node has a link to a process with this name that started later, according to their clocks.
+    pub(in crate::engine) fn is_linked_to_later_generation(
+        &self,
+        name: &NodeId,
+        generation: Generation,
+        incarnation: Incarnation,
+    ) -> bool {
+        self.membership.list().member(name).is_some_and(|known| known.generation > generation)
+            && self.links.incarnation(name).is_some_and(|linked| linked > incarnation)
     }
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
@@ -95,12 +115,11 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn admit_name_claimant(&mut self, name: &NodeId) {
         let mut claimants = self.take_name_claimants(name);
         claimants.retain(|claimant| self.links.get(claimant.link).is_some());
-        // The others wait again if they are from another process than the first.
-        if let Some(first) = claimants.first_mut() {
-            first.hello.features &= !wire::JOINS;
-        }
-        for NameClaimant { link, hello, hello_size_bytes, buffered_frames, .. } in claimants {
-            match self.on_hello(link, hello, hello_size_bytes) {
+        for (index, claimant) in claimants.into_iter().enumerate() {
+            let NameClaimant { link, hello, hello_size_bytes, buffered_frames, .. } = claimant;
+            // The others wait again if they are from another process than the first.
+            let handshake = if index == 0 { Self::complete_handshake } else { Self::on_hello };
+            match handshake(self, link, hello, hello_size_bytes) {
                 Ok(()) => {
                     buffered_frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now))
                 }

@@ -302,6 +302,9 @@ impl<S: State> Engine<S> {
             Comparison::Older => (false, true),
             Comparison::Conflict => (true, true),
         };
+        if older && !self.links.is_browser_client(from) {
+            self.stall_detector.on_missing_writes(from, Some(&theirs), now);
+        }
         if newer {
             self.on_handoff_progress(from, &theirs, now);
         } else {
@@ -373,6 +376,10 @@ impl<S: State> Engine<S> {
             // While writes continue, no two stores may ever be equal, so the last batch also counts.
             if is_page && merged.more.is_none() && !self.links.is_browser_client(from) {
                 self.caught_up_at = Some(now);
+                self.stall_detector.on_repaired(from);
+            }
+            if merged.more.is_some() {
+                self.stall_detector.on_progress(now);
             }
             self.repairs.on_batch(from, merged.more, now);
         }

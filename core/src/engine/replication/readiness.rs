@@ -6,6 +6,7 @@ use crate::membership::Status;
 use crate::state::State;
 use crate::store::{Store, SyncRecord};
 use crate::sync::first_sync::{SeedPolicy, SeedResponses, SyncConditions, SyncPeer, SyncState, SyncStatus};
+use crate::sync::stall::STALLED_AFTER;
 use crate::time::{Duration, Instant};
 use crate::transport::seeds::Seed;
 use crate::wire::SyncFlag;
@@ -222,10 +223,20 @@ impl<S: State> Engine<S> {
         self.caught_up_at
     }
 
+    /// Returns the details if this node has lacked a peer's writes for a minute, and has made no progress. A typical cause is a path
+    /// that drops large packets.
+    pub fn replication_stall(&self) -> Option<ReplicationStall> {
+        let now = self.now;
+        let is_cut_off = self.caught_up_at.is_none_or(|at| now.since(at) >= STALLED_AFTER);
+        let (peer, progressed_at) = self.stall_detector.stall(is_cut_off, now)?;
+        Some(ReplicationStall { peer: peer.clone(), duration: now.since(progressed_at), is_cut_off })
+    }
+
     /// Records that the store contains everything that the peer has.
     pub(in crate::engine) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
         if let Some(peer) = self.to_first_sync_peer(id, flag) {
             self.caught_up_at = Some(self.now);
+            self.stall_detector.on_repaired(id);
             self.first_sync.on_caught_up_with_peer(peer, self.state.version().writes);
         }
     }
@@ -273,6 +284,18 @@ impl Engine<Store> {
             self.first_sync.has_synchronised = record == SyncRecord::Synchronised;
         }
     }
+}
+
+/// The result of [`Engine::replication_stall`].
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicationStall {
+    /// A peer whose writes do not arrive.
+    pub peer: NodeId,
+    /// The time since the last progress.
+    pub duration: Duration,
+    /// Whether the node has also completed no repair with any other peer for a minute. Otherwise the fault may be the peer's.
+    pub is_cut_off: bool,
 }
 
 /// Decides whether a node should receive traffic: it is a member, and its first sync has ended.

@@ -115,7 +115,7 @@ fn restart_with_earlier_clock_uses_later_generation() {
     for generation in [6, 7] {
         let back = Store::decode(&a.encode(), writer("a", generation), Limits::default())
             .expect("the store decodes");
-        assert!(*back.writer() > writer("a", 7));
+        assert!(*back.writer() > writer("a", 7 + (1 << 20)), "the upper bits grow too");
         assert_eq!(back.seen_up_to(&writer("a", 7)), 1);
     }
 }

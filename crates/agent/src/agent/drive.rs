@@ -271,6 +271,7 @@ impl Agent {
             self.update_refusal_incident(now);
             self.advance_startup(now);
             self.log_wait_for_seed(now);
+            self.report_replication_stall(now);
             self.review_chunks(now);
         }
     }

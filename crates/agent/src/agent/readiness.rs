@@ -3,10 +3,10 @@
 
 use super::state::Agent;
 use crate::rebuild::node_that_stops_updates;
-use rumormill_api::{NOT_CHECKED, SyncView};
+use rumormill_api::{NOT_CHECKED, StallView, SyncView};
 use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::{Duration, Instant, NodeId};
-use tracing::warn;
+use tracing::{info, warn};
 
 const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -71,6 +71,7 @@ impl Agent {
         view.awaits_cluster = self.engine.awaits_cluster();
         view.awaits_seed = self.engine.awaits_seed();
         view.awaited_seeds = self.engine.awaited_seeds();
+        view.stall = self.engine.replication_stall().map(StallView::from);
         if self.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
@@ -83,7 +84,7 @@ impl Agent {
     /// Returns `Ok` if a node that is ready is also complete.
     pub fn check_complete(&mut self, now: Instant) -> Result<(), NotComplete> {
         let sync = self.sync_view(now);
-        if sync.state != SyncState::Synced || sync.may_lack_data {
+        if sync.state != SyncState::Synced || sync.may_lack_data || sync.is_cut_off() {
             return Err(NotComplete::LacksData);
         }
         // The probe also routes traffic, so the remaining conditions never remove a node that has been complete.
@@ -122,6 +123,30 @@ impl Agent {
         if let Some(remedy) = sync.remedy() {
             warn!(target: "rumormill_node::handle", node = %self.engine.id(), "the node is {sync}; {remedy}");
         }
+    }
+
+    /// Logs the start and the end of a stall of replication, and keeps its incident.
+    pub(super) fn report_replication_stall(&mut self, now: Instant) {
+        let node = self.engine.id();
+        let reason = self
+            .engine
+            .replication_stall()
+            .map(|stall| format!("the writes of {} do not arrive; {}", stall.peer, StallView::ADVICE));
+        if reason.is_some() == std::mem::replace(&mut self.is_replication_stalled, reason.is_some()) {
+            return;
+        }
+        match &reason {
+            Some(reason) => {
+                warn!(target: "rumormill_node::handle", %node, "replication has stalled: {reason}")
+            }
+            None => info!(target: "rumormill_node::handle", %node, "replication is no longer stalled"),
+        }
+        self.incidents.on_stall(
+            node,
+            reason.as_deref(),
+            self.engine.members(),
+            self.engine.state().unix(now),
+        );
     }
 
     /// Returns `true` for a leaf that has not copied its keys yet.

@@ -72,6 +72,7 @@ pub struct Agent {
     pub(super) startup_began_at: Option<Instant>,
     pub(super) started_empty: bool,
     pub(super) next_wait_log_at: Instant,
+    pub(super) is_replication_stalled: bool,
     pub(super) has_disk: bool,
     /// The reason that commits fail or stall.
     pub(super) disk_fault: Option<String>,
@@ -124,6 +125,7 @@ impl Agent {
             startup_began_at: Some(now),
             started_empty: engine.state().is_empty(),
             next_wait_log_at: now + WAIT_LOG_DELAY,
+            is_replication_stalled: false,
             has_disk: config.has_disk,
             disk_fault: None,
             reported_misconfigurations: BTreeSet::new(),

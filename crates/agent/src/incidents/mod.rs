@@ -1,5 +1,5 @@
 //! The incident history: one entry for each period in which a member or a service was unhealthy or this node's
-//! disk or uplink failed or a node was held back or refused, and for each merge of two clusters.
+//! disk, uplink or replication failed or a node was held back or refused, and for each merge of two clusters.
 //!
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
@@ -41,6 +41,9 @@ const HELD_SUBJECT: &str = "old data";
 
 /// The `service` of the incident of a node that refuses a peer of another cluster.
 const REFUSAL_SUBJECT: &str = "other cluster";
+
+/// The `service` of the incident of a node whose replication makes no progress.
+const STALL_SUBJECT: &str = "missing writes";
 
 /// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
 const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
@@ -292,6 +295,11 @@ impl Incidents {
         now: Instant,
     ) {
         self.record_fault(IncidentSubject::service(node, REFUSAL_SUBJECT), "refused", reason, members, now);
+    }
+
+    /// Like [`on_disk_fault`](Self::on_disk_fault), for this node's replication.
+    pub(crate) fn on_stall(&mut self, node: &NodeId, reason: Option<&str>, members: &Members, now: Instant) {
+        self.record_fault(IncidentSubject::service(node, STALL_SUBJECT), "stalled", reason, members, now);
     }
 
     fn record_fault(

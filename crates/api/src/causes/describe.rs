@@ -94,7 +94,11 @@ fn assess(group: &mut Group, state: State, services: &Services<'_>) {
 
 fn is_critical_for_node(cause: &Cause, state: State) -> bool {
     let is_node_down = matches!(cause, Cause::Unreachable | Cause::Partition(_)) && state == State::Down;
-    is_node_down || matches!(state, State::Merged | State::DiskFault | State::Held | State::Disconnected)
+    is_node_down
+        || matches!(
+            state,
+            State::Merged | State::DiskFault | State::Held | State::Disconnected | State::Stalled
+        )
 }
 
 /// Returns the worst severity that the records show.
@@ -142,6 +146,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Held => format!("{subject} held back"),
         Cause::Uplink => format!("{subject} {is} not connected to a hub"),
         Cause::Refusal => format!("{subject} refused another cluster"),
+        Cause::Stall => format!("Replication to {subject} {is} stalled"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
         Cause::Service(name) if !group.is_open() && has_recorded_outage(group) => past_outage(name, group),

@@ -69,6 +69,7 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
         State::Held => Cause::Held,
         State::Disconnected => Cause::Uplink,
         State::Refused => Cause::Refusal,
+        State::Stalled => Cause::Stall,
         State::Left => Cause::Leave,
         State::Restarted => Cause::Restart,
         State::Maintenance if is_open && input.maintenance.iter().any(|entry| entry.node == *node) => {

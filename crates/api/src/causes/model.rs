@@ -119,6 +119,8 @@ pub enum State {
     Disconnected,
     /// The node refuses a peer of another cluster.
     Refused,
+    /// The node lacks writes, and its replication makes no progress.
+    Stalled,
 }
 
 impl State {
@@ -136,12 +138,16 @@ impl State {
             "held back",
             "disconnected",
             "refused",
+            "stalled",
         ][self as usize]
     }
 
     /// Returns `true` for a state of a node that the lists of members and instances do not show.
     pub(super) fn is_only_recorded(self) -> bool {
-        matches!(self, Self::Merged | Self::DiskFault | Self::Held | Self::Disconnected | Self::Refused)
+        matches!(
+            self,
+            Self::Merged | Self::DiskFault | Self::Held | Self::Disconnected | Self::Refused | Self::Stalled
+        )
     }
 }
 
@@ -215,6 +221,8 @@ pub enum Cause {
     Uplink,
     /// Nodes refuse peers of another cluster.
     Refusal,
+    /// Replication makes no progress.
+    Stall,
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.

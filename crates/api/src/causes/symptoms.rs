@@ -143,6 +143,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         "held" => State::Held,
         "disconnected" => State::Disconnected,
         "refused" => State::Refused,
+        "stalled" => State::Stalled,
         "left" => State::Left,
         _ if is_instant && view.then.as_deref() == Some("restarted") => State::Restarted,
         "suspect" => State::Suspect,

@@ -19,6 +19,7 @@ mod broadcast;
 mod convergence;
 mod counters;
 mod dead;
+mod dead_links;
 mod deleted;
 mod down_members;
 mod false_positives;
@@ -77,7 +78,7 @@ pub enum Property {
     Left,
     /// No node exceeds its rate limit.
     Limit,
-    /// All running members are eventually considered active.
+    /// All running members are eventually considered active, and no node keeps a dead link.
     Live,
     /// An idle cluster sends only the traffic of its gossip rounds.
     Quiet,

@@ -10,6 +10,7 @@ use super::broadcast::BroadcastChecker;
 use super::convergence::ConvergenceChecker;
 use super::counters::CounterChecker;
 use super::dead::FailureDetectionChecker;
+use super::dead_links::DeadLinkChecker;
 use super::deleted::ResurrectionChecker;
 use super::down_members::DownMemberChecker;
 use super::expected::{self, Mismatch, ReadTime};
@@ -497,6 +498,7 @@ fn cluster_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
         Box::new(HandoffChecker::default()),
         Box::new(ServiceChecker),
         Box::new(LiveMemberChecker::default()),
+        Box::new(DeadLinkChecker),
         Box::new(FailureDetectionChecker),
         Box::new(DownMemberChecker::default()),
         Box::new(FalsePositiveChecker::default()),

@@ -72,8 +72,8 @@ impl Connections {
         let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
         let is_reordered = happens(&mut self.reorder_rng, self.network.reorder_ppm);
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
-        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(link)?.has_lost_nat_mapping)
-        {
+        let is_blocked = self.drops_silently((link, end), metadata.kind, frame.len(), now, queue);
+        let lost = match (self.paths.is_cut(from, to), unlucky || is_blocked) {
             (true, _) => Some(DropReason::Cut),
             (false, true) => Some(DropReason::Loss),
             (false, false) => None,

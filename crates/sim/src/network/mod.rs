@@ -19,13 +19,16 @@
 //!   link breaks too. If a connection request arrives and its response does not, the link is left half-open.
 //! - A crashed host resets its links, and its unwritten frames are lost. On a cut path, the peer does not
 //!   notice a reset or a close until the timeout.
+//! - A link can also die without any error for many minutes (`black_holes`).
 
+mod black_holes;
 mod frames;
 mod nat;
 mod numbered;
 mod paths;
 mod uplinks;
 
+pub(crate) use black_holes::DeadLinkEnd;
 pub(crate) use frames::{FrameInFlight, FrameMetadata};
 
 use crate::latency::Latency;
@@ -37,6 +40,7 @@ use rumormill_core::event::DropReason;
 use rumormill_core::rng::Rng;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Duration, Instant, LinkId};
+use std::collections::BTreeMap;
 
 /// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
 /// §2).
@@ -76,8 +80,11 @@ pub(crate) struct Link {
     blocked_writes: [u32; 2],
     /// Whether the link lost a frame on a cut path and will therefore break.
     is_break_scheduled: bool,
-    /// Whether a NAT router has lost the mapping of the link, and drops its frames and its close.
-    has_lost_nat_mapping: bool,
+    /// For each end of the link, whether the frames and the close towards it are dropped silently.
+    is_blocked_towards: [bool; 2],
+    /// For each end of the link, when the first of its probes was dropped in that way.
+    first_lost_probe_at: [Option<Instant>; 2],
+    segment_bytes_max: Option<u16>,
     /// The close reason, if an end closed the link.
     close_reason: Option<CloseReason>,
 }
@@ -87,6 +94,7 @@ pub(crate) struct Connections {
     pub(crate) network: Network,
     pub(crate) paths: NetworkPaths,
     pub(crate) uplinks: uplinks::Uplinks,
+    mtu_by_node: BTreeMap<u32, u32>,
     latency_rng: Rng,
     loss_rng: Rng,
     duplicate_rng: Rng,
@@ -104,6 +112,7 @@ impl Connections {
             network,
             paths: NetworkPaths::default(),
             uplinks: uplinks::Uplinks::default(),
+            mtu_by_node: BTreeMap::new(),
             latency_rng: rng("latency"),
             loss_rng: rng("loss"),
             duplicate_rng: rng("duplicate"),
@@ -148,7 +157,9 @@ impl Connections {
             unread_bytes: [0; 2],
             blocked_writes: [0; 2],
             is_break_scheduled: false,
-            has_lost_nat_mapping: false,
+            is_blocked_towards: [false; 2],
+            first_lost_probe_at: [None; 2],
+            segment_bytes_max: None,
             close_reason: None,
         };
         let link = self.links.push(connection);
@@ -223,7 +234,7 @@ impl Connections {
             connection.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
         }
         // The other end needs no notification if it has not accepted the link.
-        if connection.ends[usize::from(other)].is_open && !connection.has_lost_nat_mapping {
+        if connection.ends[usize::from(other)].is_open && !connection.is_blocked_towards[usize::from(other)] {
             let at = self.reserve_in_order_arrival(link, other, now + travel, false);
             queue.push(at, Scheduled::Broken { link, end: other, why });
         }

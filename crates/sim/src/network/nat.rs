@@ -2,10 +2,7 @@
 
 use super::Connections;
 use crate::queue::EventQueue;
-use rumormill_core::{Duration, Instant};
-
-/// Time until a link whose mapping was lost is reported as broken. TCP takes about 15 minutes to give up.
-const UNMAPPED_TIMEOUT: Duration = Duration::from_secs(900);
+use rumormill_core::Instant;
 
 impl Connections {
     /// Puts nodes behind one router, and breaks the links that could no longer be dialled.
@@ -24,9 +21,8 @@ impl Connections {
         for (id, link) in self.links.iter_mut() {
             let [dialler, acceptor] = link.ends.map(|end| end.node);
             let leaves_site = self.paths.nat_router_of(dialler) != self.paths.nat_router_of(acceptor);
-            if link.is_established && leaves_site && [dialler, acceptor].contains(&node) {
-                link.has_lost_nat_mapping = true;
-                Self::break_both_ends_at(id, now + UNMAPPED_TIMEOUT, queue);
+            if leaves_site && [dialler, acceptor].contains(&node) {
+                link.forget(id, now, queue);
             }
         }
     }

@@ -86,6 +86,22 @@ pub enum Condition {
     /// Lets the repair batches of all nodes [grow](rumormill_core::config::BatchSize::Growing), as those of native nodes do.
     /// It affects the links that are established afterwards.
     GrowingBatches,
+    /// Makes the network silently drop all frames on the present links of a node, as a firewall does that has forgotten them.
+    /// New links work.
+    ForgetLinks {
+        /// The node.
+        node: u32,
+        /// The other end of the affected links, or `None` for all links.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        peer: Option<u32>,
+    },
+    /// Makes the path of a node silently drop large packets. The frame of such a packet blocks its direction of the link.
+    Mtu {
+        /// The node.
+        node: u32,
+        /// The size of the largest packet that passes, or 0 for no limit.
+        bytes: u32,
+    },
 }
 
 impl ExtendedScenario {
@@ -150,7 +166,8 @@ impl<'de> Deserialize<'de> for ExtendedScenario {
 impl Condition {
     /// Validates the condition for a cluster of `nodes` nodes.
     pub fn check(&self, nodes: u32) -> Result<(), ScenarioError> {
-        if let Some(&node) = self.referenced_nodes().iter().find(|node| **node >= nodes) {
+        let peer = if let Self::ForgetLinks { peer, .. } = self { peer.as_ref() } else { None };
+        if let Some(&node) = self.referenced_nodes().iter().chain(peer).find(|node| **node >= nodes) {
             return Err(ScenarioError::NoSuchNode { node, last: nodes.saturating_sub(1) });
         }
         if let Self::Rollout(step) = self {
@@ -173,6 +190,8 @@ impl Condition {
             Self::Rollout(step) => step.referenced_nodes(),
             Self::Public { node }
             | Self::ForgetMappings { node }
+            | Self::ForgetLinks { node, .. }
+            | Self::Mtu { node, .. }
             | Self::OutboundOnly { node }
             | Self::Uplink { node, .. }
             | Self::Heartbeat { node, .. } => std::slice::from_ref(node),

@@ -1,6 +1,7 @@
 //! Applies [conditions](Condition) to the simulated cluster.
 
 use super::Sim;
+use crate::network::DeadLinkEnd;
 use crate::scenario::{Condition, ExtendedScenario, ScenarioError, TimedCondition};
 use rumormill_core::Instant;
 use rumormill_core::config::BatchSize;
@@ -49,8 +50,8 @@ impl Sim {
         self.hosts[node].is_outbound_only
     }
 
-    /// Returns `true` if the conditions allow the cluster to converge: no processor or uplink is limited, every node with an
-    /// address can be dialled, and outbound-only nodes have a running seed.
+    /// Returns `true` if the conditions allow the cluster to converge: no processor or uplink is limited, every path carries
+    /// small segments, every node with an address can be dialled, and outbound-only nodes have a running seed.
     pub(crate) fn conditions_allow_convergence(&self) -> bool {
         (0..self.nodes()).all(|node| {
             let is_connected = if self.is_outbound_only(node) {
@@ -60,8 +61,16 @@ impl Sim {
             } else {
                 !self.is_behind_nat(node)
             };
-            is_connected && !self.hosts[node].shares_cpu && !self.connections.uplinks.is_limited(node)
+            is_connected
+                && !self.hosts[node].shares_cpu
+                && !self.connections.uplinks.is_limited(node)
+                && self.connections.carries_small_segments(node)
         })
+    }
+
+    /// Returns the link ends that are still open although the network has silently dropped their probes.
+    pub(crate) fn dead_link_ends(&self) -> impl Iterator<Item = DeadLinkEnd> {
+        self.connections.dead_link_ends()
     }
 
     pub(super) fn execute_condition(&mut self, condition: &Condition) -> Result<(), ScenarioError> {
@@ -92,6 +101,10 @@ impl Sim {
             Condition::ForgetMappings { node } => {
                 self.connections.drop_nat_mappings(node, self.now, &mut self.queue)
             }
+            Condition::ForgetLinks { node, peer } => {
+                self.connections.forget_links(node, peer, self.now, &mut self.queue)
+            }
+            Condition::Mtu { node, bytes } => self.connections.set_mtu(node, bytes),
             Condition::OutboundOnly { node } => {
                 self.hosts[node].is_outbound_only = true;
                 if self.crash(node).is_ok() {

@@ -184,7 +184,10 @@ impl Sim {
     fn dial(&mut self, node: u32, id: LinkId, address: &Address) {
         let to = self.node_at_address(address);
         let link = self.connections.dial(node, id, to, self.now, &mut self.queue);
-        self.hosts[node].link_ends_by_id.insert(id, (link, 0));
+        let host = &mut self.hosts[node];
+        host.link_ends_by_id.insert(id, (link, 0));
+        self.connections
+            .limit_segments(link, host.engine.as_ref().and_then(|engine| engine.segment_bytes_max(id)));
     }
 
     /// Sends a frame on a link. Returns `true` if the engine can be notified immediately that the frame was

@@ -1,4 +1,4 @@
-//! Adds overload, NAT routers, slow uplinks and outbound-only nodes to a generated scenario.
+//! Adds overload, NAT routers, slow uplinks, outbound-only nodes and links that die silently to a generated scenario.
 
 use super::picker::Picker;
 use crate::scenario::{Condition, ExtendedScenario};
@@ -8,8 +8,7 @@ use rumormill_core::Duration;
 const HUBS: u32 = 2;
 
 pub(super) fn add_random_conditions(scenario: &mut ExtendedScenario, picker: &mut Picker) {
-    // The conditions change only while the other faults occur, so that the quiet period keeps its length.
-    let last_act = scenario.base.acts.iter().map(|timed| timed.at_us).max().unwrap_or_default();
+    let last_act = last_act_time(scenario);
     if picker.chance(12) {
         add_cpu_overload(scenario, picker, last_act);
     }
@@ -24,6 +23,29 @@ pub(super) fn add_random_conditions(scenario: &mut ExtendedScenario, picker: &mu
     } else if picker.chance(10) {
         add_temporary_nat(scenario, picker, last_act);
     }
+}
+
+/// Adds firewalls that forget links, and a path that permanently drops large packets.
+pub(super) fn add_black_holes(scenario: &mut ExtendedScenario, picker: &mut Picker) {
+    let last_act = last_act_time(scenario);
+    let last_node = scenario.base.nodes - 1;
+    if picker.chance(20) {
+        for _ in 0..picker.between(1, 4) {
+            let node = picker.between_u32(0, last_node);
+            let peer = if picker.chance(50) { Some(picker.between_u32(0, last_node)) } else { None };
+            scenario.schedule(random_time(picker, last_act), Condition::ForgetLinks { node, peer });
+        }
+    }
+    if picker.chance(10) {
+        let node = picker.between_u32(0, last_node);
+        let bytes = picker.pick(&[576, 1_280]);
+        scenario.schedule(random_time(picker, last_act), Condition::Mtu { node, bytes });
+    }
+}
+
+/// Returns the time until which conditions may change, so that the quiet period keeps its length.
+fn last_act_time(scenario: &ExtendedScenario) -> Duration {
+    scenario.base.acts.iter().map(|timed| timed.at_us).max().unwrap_or_default()
 }
 
 /// Adds a period in which the gossip rounds alone need between a tenth of the processor and three times its capacity.

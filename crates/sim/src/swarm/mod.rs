@@ -58,10 +58,11 @@ pub fn scenario(seed: u64) -> Scenario {
     generate_scenario(seed, Picker::new("swarm", seed), false)
 }
 
-/// Like [`scenario`], but about a third of the seeds also have overload, NAT routers or outbound-only nodes.
+/// Like [`scenario`], but about half of the seeds also have overload, NAT routers, outbound-only nodes or links that die silently.
 pub fn extended_scenario(seed: u64) -> ExtendedScenario {
     let mut scenario = scenario(seed).into();
     conditions::add_random_conditions(&mut scenario, &mut Picker::new("conditions", seed));
+    conditions::add_black_holes(&mut scenario, &mut Picker::new("black holes", seed));
     scenario
 }
 

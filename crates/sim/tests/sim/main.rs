@@ -37,6 +37,8 @@ mod garbage;
 mod loss;
 /// Connection management: simultaneous dials, failures and limits.
 mod links;
+/// Links that die silently, paths that drop large packets, and stalled replication.
+mod black_holes;
 /// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;

@@ -8,7 +8,7 @@ use rumormill_sim::{
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 48] = [
+const REGRESSIONS: [&str; 49] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -115,6 +115,8 @@ const REGRESSIONS: [&str; 48] = [
     include_str!("regressions/never-met-after-both-lost-their-data.json"),
     // A node's clock jumped by more than `forget_us`, so it purged a member before its peer did.
     include_str!("regressions/purged-early-after-a-clock-jump.json"),
+    // A hub kept its dead link to an outbound-only node that had left.
+    include_str!("regressions/dead-link-to-a-site-that-left.json"),
 ];
 
 #[test]

@@ -138,6 +138,11 @@ fn render_metrics(
         ["state"],
         states,
     )?;
+    page.add_gauge(
+        "replication_stalled_seconds",
+        "Time for which this node has lacked a peer's writes without progress; 0 below a minute.",
+        engine.replication_stall().map_or(0, |stall| stall.duration.as_millis() / 1_000),
+    )?;
     page.add_gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
     page.add_gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
     page.add_capacity_metrics(driver)?;

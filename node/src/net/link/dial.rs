@@ -17,7 +17,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
@@ -86,6 +86,7 @@ pub(crate) struct Dialler {
     pub(crate) own_address: Option<Address>,
     pub(crate) proofs: Option<Arc<KeyProofs>>,
     pub(crate) clock: Clock,
+    pub(crate) segment_bytes_max: Option<u16>,
 }
 
 /// Opens a link to `address`.
@@ -108,25 +109,26 @@ pub(crate) async fn dial(
             .parse()
             .expect("the authority is from a valid URL");
     }
-    let route = dialler.connector.route(server, pinned_ip).await.map_err(|error| error.to_string())?;
+    let mut route = dialler.connector.route(server, pinned_ip).await.map_err(|error| error.to_string())?;
+    route.segment_bytes_max = dialler.segment_bytes_max;
     // A proxy and a tunnel double the number of round trips.
     let limit = if route.is_direct() { CONNECT_TIMEOUT } else { 2 * CONNECT_TIMEOUT };
-    timeout(limit, connect(address, &uri, &route, dialler)).await.unwrap_or_else(|_| {
-        let via = route.proxy.map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
+    let deadline = Instant::now() + limit;
+    let timed_out = |failure| {
+        let via = route.proxy.as_ref().map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
         let reason = format!("no response{via} within {} s", limit.as_secs());
-        Err(DialError { failure: Some(LinkFailure::NoAnswer), ..reason.into() })
-    })
+        DialError { failure: Some(failure), ..reason.into() }
+    };
+    let transport = timeout_at(deadline, connect(&route, dialler))
+        .await
+        .map_err(|_| timed_out(LinkFailure::NoAnswer))??;
+    let link = timeout_at(deadline, shake_hands(transport, address, &uri, dialler)).await;
+    link.map_err(|_| timed_out(LinkFailure::HandshakeStalled))?
 }
 
-async fn connect(
-    address: &Address,
-    uri: &Uri,
-    route: &Route,
-    dialler: &Dialler,
-) -> Result<OutboundConnection, DialError> {
-    let Dialler { connector, own_address, proofs, clock } = dialler;
-    let connected = connector.connect(route, proofs.is_some()).await;
-    let Transport { stream, first_hop: remote, progress } = connected.map_err(|error| match error {
+async fn connect(route: &Route, dialler: &Dialler) -> Result<Transport, DialError> {
+    let connected = dialler.connector.connect(route, dialler.proofs.is_some()).await;
+    connected.map_err(|error| match error {
         // The refusal of a proxy is no evidence that the node has crashed.
         ConnectError::Network(error) if route.is_direct() => {
             DialError { failure: to_link_failure(&error), ..describe_error(&error).into() }
@@ -135,7 +137,17 @@ async fn connect(
             rejection: error.is_persistent().then_some(Rejection::Other),
             ..error.to_string().into()
         },
-    })?;
+    })
+}
+
+async fn shake_hands(
+    transport: Transport,
+    address: &Address,
+    uri: &Uri,
+    dialler: &Dialler,
+) -> Result<OutboundConnection, DialError> {
+    let Transport { stream, first_hop: remote, progress } = transport;
+    let Dialler { own_address, proofs, clock, .. } = dialler;
     check_reachable_from_peer(own_address.as_ref(), address, remote.ip())?;
     let (stream, introduction) = trust::begin(stream, proofs.as_ref()).await.map_err(|error| DialError {
         rejection: trust::as_tls_error(&error).map(|_| Rejection::Credentials),

@@ -7,6 +7,8 @@
 mod dial;
 mod fragments;
 mod socket;
+mod tail_probe;
+mod writer;
 
 #[cfg(feature = "testing")]
 pub(crate) use dial::CONNECT_TIMEOUT;
@@ -28,7 +30,7 @@ use rumormill_core::{Address, CloseCode, Codec, LinkId};
 use std::borrow::Cow;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -38,6 +40,7 @@ use tokio_tungstenite::tungstenite::error::{CapacityError, ProtocolError};
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
 use tokio_tungstenite::tungstenite::{Error, Message};
+use writer::FrameWriter;
 
 /// Maximum number of frames in a link's send queue. It equals the number of frames that the engine emits
 /// before it closes a link as stalled.
@@ -71,11 +74,19 @@ pub(crate) enum LinkEvent {
     },
 }
 
+/// A frame in a link's send queue.
+#[derive(Debug)]
+pub(crate) struct QueuedFrame {
+    pub(crate) bytes: Bytes,
+    /// See [`Engine::has_urgent_frame`](rumormill_core::Engine::has_urgent_frame).
+    pub(crate) is_urgent: bool,
+}
+
 /// The driver's handle to a link task.
 #[derive(Debug)]
 pub(crate) struct LinkCommands {
     /// The send queue.
-    pub(crate) outgoing_frames: mpsc::Sender<Bytes>,
+    pub(crate) outgoing_frames: mpsc::Sender<QueuedFrame>,
     /// Requests that the task flush the queue and close the link.
     pub(crate) close_request: oneshot::Sender<CloseReason>,
 }
@@ -83,7 +94,7 @@ pub(crate) struct LinkCommands {
 /// The receiving side of [`LinkCommands`].
 #[derive(Debug)]
 pub(crate) struct LinkInbox {
-    pub(crate) outgoing_frames: mpsc::Receiver<Bytes>,
+    pub(crate) outgoing_frames: mpsc::Receiver<QueuedFrame>,
     pub(crate) close_request: oneshot::Receiver<CloseReason>,
 }
 
@@ -152,7 +163,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
 ) {
     let cut = close_conditions.wait_for_any();
     tokio::pin!(cut);
-    let mut writer = FrameWriter { fragmenter: Fragmenter::new(codec), unreported_frames: 0 };
+    let mut writer = FrameWriter::new(codec);
     let (failure, reason) = loop {
         let step = tokio::select! {
             biased;
@@ -205,43 +216,6 @@ enum LinkStep {
     Closed(Option<CloseFrame>),
     /// The connection ended.
     Termination(Option<LinkFailure>, Cow<'static, str>),
-}
-
-/// The sending half of a link's state.
-struct FrameWriter {
-    fragmenter: Fragmenter,
-    /// The number of frames that have been taken from the queue since the last [`LinkStep::Sent`].
-    unreported_frames: u16,
-}
-
-impl FrameWriter {
-    /// Writes queued frames, and returns their number once they are flushed.
-    fn poll_write<T: AsyncRead + AsyncWrite + Unpin>(
-        &mut self,
-        cx: &mut Context<'_>,
-        socket: &mut WebSocketStream<T>,
-        queue: &mut mpsc::Receiver<Bytes>,
-    ) -> Poll<Result<u16, Error>> {
-        loop {
-            if self.unreported_frames > 0 {
-                ready!(socket.poll_flush_unpin(cx))?;
-                if let Some(fragment) = self.fragmenter.next_fragment() {
-                    socket.start_send_unpin(fragment)?;
-                    continue;
-                }
-                return Poll::Ready(Ok(std::mem::take(&mut self.unreported_frames)));
-            }
-            while self.fragmenter.is_frame_complete()
-                && let Poll::Ready(Some(frame)) = queue.poll_recv(cx)
-            {
-                socket.start_send_unpin(self.fragmenter.start_frame(frame))?;
-                self.unreported_frames += 1;
-            }
-            if self.unreported_frames == 0 {
-                return Poll::Pending;
-            }
-        }
-    }
 }
 
 /// Polls reading and writing together. If a link stopped reading while it wrote, two peers could deadlock.
@@ -306,7 +280,7 @@ async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
                     socket.feed(fragment).await.ok()?;
                 }
                 let Ok(frame) = inbox.outgoing_frames.try_recv() else { break };
-                socket.feed(fragmenter.start_frame(frame)).await.ok()?;
+                socket.feed(fragmenter.start_frame(frame.bytes)).await.ok()?;
             }
             let reason = Utf8Bytes::from(reason.as_ref());
             let frame = CloseFrame { code: code.number().into(), reason };

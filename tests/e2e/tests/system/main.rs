@@ -3,6 +3,7 @@
 //! A test whose requirement is not met is reported as ignored, with the reason. The standard harness cannot decide
 //! that at run time, so the tests are listed here.
 
+mod black_holes;
 mod consumers;
 mod deployments;
 mod examples;
@@ -63,6 +64,12 @@ const NAT: Requirement = Requirement {
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; \
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
+const FILTERS: Requirement = Requirement {
+    description: "curl, `ip`, `nft`, `nsenter` and permission to filter packets in nested namespaces",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; nft add table t; \
+            ip netns exec a unshare --map-user=1 --map-group=1 curl --version'",
+};
 const NGINX_MACHINES: Requirement = Requirement {
     description: "nginx, curl, openssl, pgrep, python3, `ip`, `nsenter` and permission to create nested namespaces",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
@@ -112,6 +119,10 @@ fn main() -> ExitCode {
         FREEZING: stalled_disk::stalled_disk_is_reported_and_no_request_waits_forever,
         NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,
         NETWORK: names::dns_reply_comes_from_the_queried_address,
+        FILTERS: black_holes::replication_that_no_segment_size_repairs_is_reported,
+        FILTERS: black_holes::forgotten_connections_and_a_small_mtu_are_repaired,
+        FILTERS: black_holes::small_segments_let_a_tls_handshake_pass,
+        FILTERS: black_holes::lost_broadcast_needs_no_retransmission_timeout,
         NAT: nat::recipe_connects_three_sites_through_two_hubs,
         NAT: nat::site_with_private_addresses_survives_the_loss_of_its_uplink,
         NGINX_MACHINES: rolling_updates::update_with_a_wrong_key_keeps_the_data,

@@ -17,6 +17,7 @@ pub(crate) struct Network {
     directory: PathBuf,
     /// A process that keeps the namespaces alive until its stdin closes.
     owner: Running,
+    is_insecure: bool,
 }
 
 pub(crate) struct Machine<'a> {
@@ -34,9 +35,14 @@ impl Network {
         command.args(["-c", "exec unshare --map-root-user --mount --net sh -c 'touch ready; exec cat'"]);
         let owner = Running(command.current_dir(&directory).stdin(Stdio::piped()).spawn().expect("a shell"));
         until("the namespaces", || directory.join("ready").exists().then_some(()));
-        let network = Self { directory, owner };
+        let network = Self { directory, owner, is_insecure: false };
         network.configure("mount -t tmpfs none /run; ip link add lan type bridge; ip link set lan up");
         network
+    }
+
+    /// Makes all nodes and commands run without the cluster key.
+    pub(crate) fn insecure(self) -> Self {
+        Self { is_insecure: true, ..self }
     }
 
     pub(crate) fn add_machine(&self, number: u8) -> Machine<'_> {
@@ -130,6 +136,9 @@ impl Machine<'_> {
 
     fn shell(&self, wrapper: &[&str], script: &str) -> Command {
         let mut command = self.network.enter();
+        if self.network.is_insecure {
+            command.env("RUMORMILL_INSECURE", "1");
+        }
         command.args(["ip", "netns", "exec", &self.name]).args(wrapper);
         let script = format!("cd \"$0\"\nPATH=$PATH:'{SCRIPTS}'\n{script}");
         command.args(["sh", "-ec", &script]).arg(&self.directory);

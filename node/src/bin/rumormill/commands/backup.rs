@@ -119,6 +119,13 @@ async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
     );
+    if let Some(stall) = status.extension.sync.as_ref().and_then(|sync| sync.stall.as_ref()) {
+        ensure!(
+            args.force || !stall.cut_off,
+            "cannot back up: {stall}; use another node with --url, or --force to continue anyway"
+        );
+        warn!(target: "rumormill::backup", "the backup is incomplete, because {stall}");
+    }
     ensure!(
         status.extension.uplink.is_none(),
         "cannot back up: the node is a leaf, which has only some keys; use a member with --url"
