@@ -18,7 +18,7 @@ use tokio::time::sleep;
 /// The key of an update is this prefix and its number.
 const PREFIX: &str = "update/";
 
-/// chitchat has no default interval. These are the intervals of the two configurations in its source.
+/// chitchat has no default interval. These are the intervals of its two test configurations.
 const CHITCHAT_INTERVALS_MS: [u64; 2] = [1_000, 50];
 
 const FORMATION_LIMIT: Duration = Duration::from_secs(120);
@@ -26,10 +26,7 @@ const FORMATION_LIMIT: Duration = Duration::from_secs(120);
 fn main() -> Result<()> {
     let namespace = Namespace::require()?;
     let quick = std::env::args().any(|argument| argument == "--quick");
-    let mut workload = Workload::new(if quick { 6 } else { 100 }, quick);
-    // The idle costs differ so much that a short measurement suffices.
-    workload.settling_time /= 3;
-    workload.idle_time /= 3;
+    let workload = Workload::new(if quick { 6 } else { 100 }, quick);
     let mut columns = Vec::new();
     // Each cluster has its own runtime, whose end stops all its nodes.
     for (title, strategy) in [("Rumormill", Strategy::Hybrid), ("Rumormill, `random`", Strategy::Random)] {

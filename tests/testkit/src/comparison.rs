@@ -10,8 +10,11 @@ use tokio::time::{sleep, sleep_until, timeout_at};
 
 const LOSS_PERCENT: u32 = 5;
 
+/// Whether each phase has packet loss. The lossy phase is first in the second run, so that the order favours neither.
+const PHASES: [bool; 4] = [false, true, true, false];
+
 /// The time between two updates.
-const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// An update counts as incomplete if it has not reached all nodes after this time.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(10);
@@ -41,7 +44,7 @@ pub struct Delivery {
 pub struct Workload {
     /// The size of the cluster.
     pub nodes: usize,
-    /// The number of updates without packet loss, and also the number with it.
+    /// The number of updates in each of the two phases with packet loss, and in each of the two without.
     pub updates: usize,
     /// The time that the cluster gets to become idle.
     pub settling_time: Duration,
@@ -68,13 +71,13 @@ impl Workload {
     pub fn new(nodes: usize, quick: bool) -> Self {
         if quick {
             let second = Duration::from_secs(1);
-            return Self { nodes, updates: 3, settling_time: second, idle_time: second };
+            return Self { nodes, updates: 2, settling_time: second, idle_time: second };
         }
         Self {
             nodes,
             updates: 20,
             settling_time: Duration::from_secs(30),
-            idle_time: Duration::from_secs(60),
+            idle_time: Duration::from_secs(30),
         }
     }
 
@@ -99,7 +102,7 @@ impl Workload {
         ])
     }
 
-    /// Measures how soon updates reach all nodes, first without and then with packet loss.
+    /// Measures how soon updates reach all nodes, without and with packet loss.
     ///
     /// `publish` receives the number of an update, and that of the node that must send it.
     pub async fn measure_propagation(
@@ -108,13 +111,21 @@ impl Workload {
         deliveries: &mut UnboundedReceiver<Delivery>,
         publish: impl AsyncFn(usize, usize) -> Result<()>,
     ) -> Result<Vec<Figure>> {
-        let clean = self.send_updates(0, deliveries, &publish).await?;
-        namespace.start_loss(LOSS_PERCENT)?;
-        let lossy = self.send_updates(self.updates, deliveries, &publish).await;
-        namespace.end_loss()?;
-
+        let mut clean = Vec::new();
+        let mut lossy = Vec::new();
+        for (phase, has_loss) in PHASES.into_iter().enumerate() {
+            let first_number = phase * self.updates;
+            if has_loss {
+                namespace.start_loss(LOSS_PERCENT)?;
+                let updates = self.send_updates(first_number, deliveries, &publish).await;
+                namespace.end_loss()?;
+                lossy.extend(updates?);
+            } else {
+                clean.extend(self.send_updates(first_number, deliveries, &publish).await?);
+            }
+        }
         let mut figures = Vec::from(summarise("An update reaches all nodes", &clean));
-        figures.extend(summarise(&format!("The same with {LOSS_PERCENT} % packet loss"), &lossy?));
+        figures.extend(summarise(&format!("The same with {LOSS_PERCENT} % packet loss"), &lossy));
         Ok(figures)
     }
 
@@ -175,18 +186,22 @@ pub fn rows(columns: &[(String, Vec<Figure>)]) -> Vec<Vec<String>> {
     rows
 }
 
-/// Returns the median with the range, and the number of incomplete updates. These count as [`DELIVERY_LIMIT`].
-fn summarise(label: &str, updates: &[Update]) -> [Figure; 2] {
+/// Returns the median with the range, the 90th percentile and the mean, and the number of incomplete updates. These count as
+/// [`DELIVERY_LIMIT`].
+fn summarise(label: &str, updates: &[Update]) -> [Figure; 3] {
     let time_of =
         |update: &Update| if update.is_complete() { update.last_delivery_after } else { DELIVERY_LIMIT };
     let mut times: Vec<Duration> = updates.iter().map(time_of).collect();
     times.sort();
-    let [shortest, median, longest] =
-        [0, times.len() / 2, times.len() - 1].map(|index| format_ms(times[index]));
+    let count = times.len();
+    let [shortest, median, percentile_90, longest] =
+        [0, count / 2, (count * 9).div_ceil(10) - 1, count - 1].map(|index| format_ms(times[index]));
+    let mean = format_ms(times.iter().sum::<Duration>() / count as u32);
     let incomplete = updates.iter().filter(|update| !update.is_complete()).count();
     [
         Figure::new(label, format!("{median} ms ({shortest}–{longest})")),
-        Figure::new("Incomplete updates", format!("{incomplete} of {}", updates.len())),
+        Figure::new("90th percentile; mean", format!("{percentile_90}; {mean} ms")),
+        Figure::new("Incomplete updates", format!("{incomplete} of {count}")),
     ]
 }
 
@@ -221,8 +236,9 @@ mod tests {
             update(&[(0, 1), (0, 2)]),
             update(&[(0, 1), (1, 10_001)]),
         ];
-        let [times, incomplete] = summarise("label", &updates);
+        let [times, tail, incomplete] = summarise("label", &updates);
         assert_eq!(times.text, "40 ms (5.0–10000)");
+        assert_eq!(tail.text, "10000; 4015 ms");
         assert_eq!(incomplete.text, "2 of 5");
     }
 }

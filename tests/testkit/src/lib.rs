@@ -19,6 +19,8 @@ pub mod usage;
 #[cfg(unix)]
 pub mod namespace;
 #[cfg(unix)]
+pub mod mirror;
+#[cfg(unix)]
 pub mod comparison;
 #[cfg(unix)]
 pub mod nginx;

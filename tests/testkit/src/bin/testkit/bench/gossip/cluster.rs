@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use rumormill_testkit::namespace::CLIENT_ADDRESS;
 use rumormill_testkit::{Process, consecutive_ports, loopback};
 use serde_json::{Value, json};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 use tokio::io::AsyncWriteExt;
@@ -47,7 +48,14 @@ impl GossipSystem {
 }
 
 impl GossipCluster {
-    pub(super) fn start(system: GossipSystem, program: &Path, nodes: u16) -> Result<Self> {
+    /// Starts nodes that reach each other at the address `advertised`.
+    pub(super) fn start(
+        system: GossipSystem,
+        program: &Path,
+        nodes: u16,
+        advertised: Ipv4Addr,
+    ) -> Result<Self> {
+        let listen = if advertised.is_loopback() { advertised } else { Ipv4Addr::UNSPECIFIED };
         let home = Cluster::new(System::Plain, program, false)?;
         // Serf has a second port for gossip.
         let first_port = consecutive_ports(2 * nodes);
@@ -57,18 +65,19 @@ impl GossipCluster {
             let mut command = match system {
                 GossipSystem::Rumormill { strategy } => {
                     let mut command = home.command();
-                    command.args(["run", "--name", &format!("n{node}"), "--listen", &loopback(port)]);
-                    command.args([
-                        "--strategy",
-                        strategy,
-                        "--join",
-                        &format!("http://{}", loopback(first_port)),
-                    ]);
+                    command.args(["run", "--name", &format!("n{node}"), "--strategy", strategy]);
+                    command.args(["--listen", &format!("{listen}:{port}")]);
+                    command.args(["--advertise", &format!("http://{advertised}:{port}")]);
+                    command.args(["--join", &format!("http://{advertised}:{first_port}")]);
                     command
                 }
                 GossipSystem::Serf { profile } => {
                     let mut command = Command::new(find_on_path("serf")?);
-                    serf::add_arguments(&mut command, profile, port + nodes, port, first_port + nodes);
+                    let gossip_port = port + nodes;
+                    serf::add_arguments(&mut command, profile, port);
+                    command.args(["-bind", &format!("{listen}:{gossip_port}")]);
+                    command.args(["-advertise", &format!("{advertised}:{gossip_port}")]);
+                    command.args(["-retry-join", &format!("{advertised}:{}", first_port + nodes)]);
                     command
                 }
             };

@@ -7,10 +7,12 @@ use super::table::Table;
 use anyhow::{Context, Result, ensure};
 use cluster::{GossipCluster, GossipSystem, MemberCounts};
 use rumormill_testkit::comparison::{self, Delivery, Figure, Workload};
+use rumormill_testkit::mirror::{self, MIRROR_ADDRESS};
 use rumormill_testkit::namespace::Namespace;
 use rumormill_testkit::usage;
 use rustix::process::Signal;
 use std::cell::RefCell;
+use std::net::Ipv4Addr;
 use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -29,6 +31,9 @@ const SYSTEMS: [GossipSystem; 4] = [
 /// The text of an update is this marker, its number and a full stop. A subscriber finds it in either protocol without decoding.
 const MARKER: &str = "marker-";
 
+const DISTANT_NODES: u16 = 10;
+const DISTANT_ROUND_TRIP: Duration = Duration::from_millis(40);
+
 /// The nodes that must report a failure.
 const WITNESSES: Range<usize> = 1..4;
 
@@ -40,6 +45,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Measures each cluster size. `other` adds a column for another Rumormill binary, and omits Serf.
 pub(crate) async fn run(program: &Path, sizes: &[u16], other: Option<&Path>, quick: bool) -> Result<Table> {
     let namespace = Namespace::require()?;
+    mirror::start(&namespace, DISTANT_ROUND_TRIP)?;
     let mut contestants: Vec<_> = SYSTEMS.iter().map(|system| (system.title(), *system, program)).collect();
     if let Some(other) = other {
         contestants.truncate(1);
@@ -51,10 +57,13 @@ pub(crate) async fn run(program: &Path, sizes: &[u16], other: Option<&Path>, qui
         for &nodes in sizes {
             eprintln!("measuring {nodes} processes of {title}");
             figures.push(Figure::new(format!("**{nodes} processes**"), String::new()));
-            let cluster = GossipCluster::start(system, program, nodes)?;
+            let cluster = GossipCluster::start(system, program, nodes, Ipv4Addr::LOCALHOST)?;
             let measured = measure(&namespace, &cluster, Workload::new(nodes.into(), quick)).await;
             figures.extend(measured.with_context(|| format!("failed to measure {title}"))?);
         }
+        eprintln!("measuring distant processes of {title}");
+        let measured = measure_at_distance(&namespace, system, program, quick).await;
+        figures.extend(measured.with_context(|| format!("failed to measure {title}"))?);
         columns.push((title, figures));
     }
     Ok(Table::from_rows(comparison::rows(&columns)))
@@ -83,6 +92,24 @@ async fn measure(namespace: &Namespace, cluster: &GossipCluster, workload: Workl
     }
     figures.extend(idle_cost);
     figures.extend(memory);
+    Ok(figures)
+}
+
+async fn measure_at_distance(
+    namespace: &Namespace,
+    system: GossipSystem,
+    program: &Path,
+    quick: bool,
+) -> Result<Vec<Figure>> {
+    let workload = Workload::new(DISTANT_NODES.into(), quick);
+    let cluster = GossipCluster::start(system, program, DISTANT_NODES, MIRROR_ADDRESS)?;
+    let is_complete = |counts: MemberCounts| counts.alive == u64::from(DISTANT_NODES);
+    wait_for_members(&cluster, 0..workload.nodes, is_complete).await.context("the cluster did not form")?;
+    sleep(workload.settling_time / 3).await;
+    let heading =
+        format!("**{DISTANT_NODES} processes, round trip of {} ms**", DISTANT_ROUND_TRIP.as_millis());
+    let mut figures = vec![Figure::new(heading, String::new())];
+    figures.extend(measure_propagation(namespace, &cluster, workload).await?);
     Ok(figures)
 }
 

@@ -11,18 +11,11 @@ use std::process::Command;
 /// The key for Serf's encryption. It protects nothing, because the nodes have their own network.
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODw==";
 
-/// Adds the arguments of a node.
-pub(super) fn add_arguments(
-    command: &mut Command,
-    profile: &str,
-    gossip_port: u16,
-    rpc_port: u16,
-    seed_port: u16,
-) {
+/// Adds the arguments of a node, except its gossip addresses.
+pub(super) fn add_arguments(command: &mut Command, profile: &str, rpc_port: u16) {
     command.args(["agent", "-log-level=err", "-retry-interval=1s"]);
-    command.args(["-node", &format!("n{gossip_port}"), "-profile", profile, "-encrypt", KEY]);
-    command.args(["-bind", &loopback(gossip_port), "-rpc-addr", &loopback(rpc_port)]);
-    command.args(["-retry-join", &loopback(seed_port)]);
+    command.args(["-node", &format!("n{rpc_port}"), "-profile", profile, "-encrypt", KEY]);
+    command.args(["-rpc-addr", &loopback(rpc_port)]);
 }
 
 /// Returns a request that subscribes to all user events.
