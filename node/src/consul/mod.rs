@@ -6,10 +6,9 @@
 //! host names and origins.
 //!
 //! ```
-//! use rumormill_node::Role;
 //! use rumormill_node::Node;
 //! use rumormill_node::consul::ConsulServer;
-//! use rumormill_node::trust::{Key, Keys};
+//! use rumormill_node::trust::{Key, Keys, Role};
 //! use std::time::Duration;
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
