@@ -100,7 +100,8 @@ fn machine_waits_for_its_turn_but_returns_to_a_passed_bundle_immediately() {
     deploy(&canary, "--retry --spread 24h --canaries 2");
     canary.run("rumormill backup > saved");
 
-    canary.run(&format!("echo two > src/conf; {APPLY} --spread 24h --wait 1"));
+    // With a limit on failures, the first machine in the version's order has no delay.
+    canary.run(&format!("echo two > src/conf; {APPLY} --spread 24h --max-failures none --wait 1"));
     wait_for(&other, "state", "pending");
     assert_eq!(other.read("live/conf"), "one\n");
     canary.run("rumormill rollback shop/conf");
