@@ -10,8 +10,9 @@ use super::registers::StoredReport;
 use super::roles::{Pool, Role, Standing, awaits_pass, has_passed, is_installed, rejected_version};
 use crate::bundle::Bundle;
 use rumormill_api::inventory::{AdmissionView, MachineHealth, MachineState, NAMED_MAX, Obstacle, abbreviate};
+use rumormill_core::rollout::LatestChange;
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Store};
+use rumormill_core::{Duration, Instant, Store};
 
 /// With this many, seven rounds of trials lead from two machines to 10,000.
 const PLACES_PER_PASS: usize = 4;
@@ -253,7 +254,7 @@ impl Inventory<'_> {
     }
 
     /// Returns `true` if no machine has passed the key's present bundle, and some have rejected it or are subject to its places.
-    pub(crate) fn is_unproven(&self, key: &Key, bundle: &Bundle) -> bool {
+    pub(crate) fn is_unproven(&self, key: &Key, bundle: &Bundle, now: Instant) -> bool {
         let version = &bundle.version;
         let mut has_rejection = false;
         let mut is_held_back = false;
@@ -271,7 +272,12 @@ impl Inventory<'_> {
             }
         }
         let has_places = initial_places(key, bundle, self.engine.state()).is_some();
-        has_rejection || (has_places && is_held_back && !has_canary)
+        // The canaries of a later bundle report that one, even if they have passed this one.
+        let has_later_canaries = matches!(
+            LatestChange::of(key, self.engine.state(), now),
+            LatestChange::RunningRollout | LatestChange::StoppedRollout
+        );
+        has_rejection || (has_places && is_held_back && !has_canary && !has_later_canaries)
     }
 
     fn too_many_failing(&self, key: &Key, bundle: &Bundle, limit: usize) -> Option<Machines> {

@@ -78,7 +78,7 @@ impl Deploy {
         let key = deployment.key.clone();
         let options = deployment.bundle.options.clone();
         deployment.bundle.options =
-            call(&session, move |agent, _| record_predecessor(options, &key, agent)).await?;
+            call(&session, move |agent, now| record_predecessor(options, &key, agent, now)).await?;
         let deployment = Arc::new(deployment);
         if deployment.chunked.is_some() && !deployment.body.dry_run {
             save_upload(&session, deployment.clone()).await?;
@@ -110,10 +110,10 @@ fn failure_limit(body: &DeployRequest) -> Result<Option<NonZeroU32>, RolloutErro
 }
 
 /// Adds the key's version if it has not reached all machines. After the next deployment, the reports no longer show its results.
-fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> BundleOptions {
+fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent, now: Instant) -> BundleOptions {
     let Some(bundle) = Bundle::read(key, agent.engine.state()) else { return options };
     let inventory = agent.inventory();
-    if inventory.is_unproven(key, &bundle) {
+    if inventory.is_unproven(key, &bundle, now) {
         options.replaces_unproven = Some(bundle.version);
     } else if inventory.is_stopped(key, &bundle) {
         options.replaces_stopped = Some(bundle.version);
