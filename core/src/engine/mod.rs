@@ -43,6 +43,7 @@ mod send;
 mod settings;
 mod stats;
 mod status;
+mod urgency;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;

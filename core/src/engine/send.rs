@@ -1,8 +1,8 @@
 //! Builds messages from the outboxes and sends them, as far as the links and the rate limiter allow. The
 //! outboxes are defined in [`sync`](crate::sync).
 
-use super::connections::urgency::FrameClass;
 use super::notice::{ENCODING_ADVICE, Notice};
+use super::urgency::FrameClass;
 use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
 use crate::config::Mode;

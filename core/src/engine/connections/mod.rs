@@ -6,4 +6,3 @@ pub(super) mod handshake;
 pub(super) mod hub;
 pub(super) mod links;
 pub(super) mod outbound_only;
-pub(super) mod urgency;

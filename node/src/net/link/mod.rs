@@ -14,6 +14,7 @@ mod writer;
 pub(crate) use dial::CONNECT_TIMEOUT;
 pub(crate) use dial::{DialError, Dialler, OutboundConnection, Rejection, dial};
 pub(crate) use socket::socket_config;
+pub(crate) use writer::QueuedFrame;
 
 use super::faults::NetworkPath;
 use super::progress::ReadProgress;
@@ -72,14 +73,6 @@ pub(crate) enum LinkEvent {
         reason: Cow<'static, str>,
         rejection: Option<Rejection>,
     },
-}
-
-/// A frame in a link's send queue.
-#[derive(Debug)]
-pub(crate) struct QueuedFrame {
-    pub(crate) bytes: Bytes,
-    /// See [`Engine::has_urgent_frame`](rumormill_core::Engine::has_urgent_frame).
-    pub(crate) is_urgent: bool,
 }
 
 /// The driver's handle to a link task.

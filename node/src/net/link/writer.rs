@@ -1,6 +1,5 @@
 //! The sending half of a link.
 
-use super::QueuedFrame;
 use super::fragments::Fragmenter;
 use super::tail_probe::TailProbe;
 use bytes::Bytes;
@@ -12,6 +11,14 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Error, Message};
+
+/// A frame in a link's send queue.
+#[derive(Debug)]
+pub(crate) struct QueuedFrame {
+    pub(crate) bytes: Bytes,
+    /// See [`Engine::has_urgent_frame`](rumormill_core::Engine::has_urgent_frame).
+    pub(crate) is_urgent: bool,
+}
 
 pub(super) struct FrameWriter {
     pub(super) fragmenter: Fragmenter,

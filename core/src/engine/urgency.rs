@@ -8,17 +8,13 @@ use crate::wire::{Cause, Extensions, Message};
 
 /// The properties of an outgoing frame that concern its link.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct FrameClass {
+pub(super) struct FrameClass {
     is_urgent: bool,
     expects_response: bool,
 }
 
 impl FrameClass {
-    pub(in crate::engine) fn of<D, X>(
-        message: &Message<D, X>,
-        cause: Cause,
-        extensions: &Extensions,
-    ) -> Self {
+    pub(super) fn of<D, X>(message: &Message<D, X>, cause: Cause, extensions: &Extensions) -> Self {
         let requests_ack = extensions.ack_request.is_some();
         let is_broadcast = match message {
             Message::Rumor { .. } | Message::Graft { .. } => true,
@@ -45,7 +41,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records the class of the frame that was queued last.
-    pub(in crate::engine) fn on_frame_queued(&mut self, id: LinkId, peer: &NodeId, class: FrameClass) {
+    pub(super) fn on_frame_queued(&mut self, id: LinkId, peer: &NodeId, class: FrameClass) {
         // Only the node without an address can replace such a link, and it does so when a probe fails.
         if self.is_client() || self.links.is_outbound_only(peer) {
             return;
