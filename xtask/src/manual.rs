@@ -9,11 +9,6 @@ use std::process::Command;
 const README_WORDS_MAX: usize = 900;
 const GUIDE_WORDS_MAX: usize = 13_000;
 
-/// Former paths in `docs` that a released file or message names. Each contains only a pointer to the current page.
-const MOVED_PAGES: [&str; 5] =
-    ["configuration.md", "consumers.md", "moving-from-consul.md", "operating.md", "services.md"];
-const POINTER: &str = "This page has moved to ";
-
 /// Returns the path and the content of each tracked text file, except the files of earlier releases and the built dashboard.
 fn text_files(root: &Path) -> Vec<(String, String)> {
     let listing = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output().unwrap();
@@ -62,14 +57,11 @@ fn anchors(markdown: &str) -> BTreeSet<String> {
     anchors
 }
 
-/// Returns `true` if the target of a link in `page` exists, and has not moved. Its path is relative to `directory`.
+/// Returns `true` if the target of a link in `page` exists. Its path is relative to `directory`.
 fn exists(target: &str, page: &Path, directory: &Path) -> bool {
     let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
     let file: PathBuf = if path.is_empty() { page.to_owned() } else { directory.join(path) };
     let text = fs::read_to_string(&file).unwrap_or_default();
-    if text.starts_with(POINTER) {
-        return false;
-    }
     if anchor.is_empty() { file.exists() } else { anchors(&text).contains(anchor) }
 }
 
@@ -116,23 +108,12 @@ fn every_link_has_a_target() {
 }
 
 #[test]
-fn released_paths_point_to_the_current_pages() {
-    let docs = Project::find().unwrap().root().join("docs");
-    for page in MOVED_PAGES {
-        let text = fs::read_to_string(docs.join(page)).unwrap();
-        assert!(text.starts_with(POINTER), "docs/{page} is not a pointer");
-    }
-}
-
-#[test]
 fn manual_lists_every_page_and_stays_short() {
     let project = Project::find().unwrap();
     let docs = project.root().join("docs");
     let contents = fs::read_to_string(docs.join("README.md")).unwrap();
     for (path, text) in text_files(project.root()).iter().filter(|(path, _)| path.ends_with(".md")) {
-        if let Some(page) = path.strip_prefix("docs/").filter(|page| *page != "README.md")
-            && !MOVED_PAGES.contains(&page)
-        {
+        if let Some(page) = path.strip_prefix("docs/").filter(|page| *page != "README.md") {
             assert!(page.contains('/'), "{path} belongs in one of the manual's directories");
             assert!(links(&contents).contains(&page), "the contents omit {path}");
         }

@@ -17,7 +17,7 @@ impl Client {
     /// Registers an instance on the node, or replaces the one with the same ID (`POST /api/v1/services`).
     ///
     /// # Errors
-    /// See [`ClientError`]. Releases before 0.2.0 reject `id`, `labels` and `persist`.
+    /// See [`ClientError`].
     pub async fn register(&self, instance: &InstanceBody) -> Result<InstanceList, ClientError> {
         self.send(Method::POST, "services", Some(instance)).await
     }
@@ -29,7 +29,7 @@ impl Client {
     pub async fn deregister(&self, id: &str) -> Result<InstanceList, ClientError> {
         let path = format!("/api/v1/services/{}", query_value(id));
         let (response, connection) = self.exchange(Method::DELETE, &path, &[], None).await?;
-        // Apache rejects an encoded slash, while nodes before 0.5.0 accept no other.
+        // Apache rejects an encoded slash.
         if response.status() == StatusCode::NOT_FOUND && !is_problem(&response) && has_plain_segments(id) {
             return self.send(Method::DELETE, &format!("services/{}", key_path(id)), None::<&()>).await;
         }

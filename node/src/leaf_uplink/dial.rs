@@ -47,7 +47,7 @@ enum Cause {
     Tls(io::Error),
     #[error("{0}")]
     Refused(String),
-    #[error("the server responded with HTTP {0}; check that it is a hub with version 0.5.0 or later")]
+    #[error("the server responded with HTTP {0}; check that it is a hub for leaves")]
     NotAHub(StatusCode),
     #[error("the server has not proved that it has the fleet key")]
     Unproved,

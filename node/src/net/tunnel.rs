@@ -38,10 +38,6 @@ pub(crate) enum TunnelError {
         "a proxy does not forward WebSocket upgrades; configure it to use HTTP/1.1 and to pass the Upgrade and Connection headers"
     )]
     NoUpgrade,
-    #[error(
-        "the node has no tunnel, because it runs version 0.3.0 or earlier; upgrade it, and start it with --tunnel"
-    )]
-    OldNode,
     #[error("the reverse proxy cannot reach a node (HTTP {0})")]
     BadGateway(StatusCode),
     #[error(
@@ -76,16 +72,11 @@ pub(super) async fn open(stream: Stream, url: &str) -> Result<Stream, TunnelErro
 }
 
 fn classify_response(status: StatusCode, headers: &HeaderMap) -> TunnelError {
-    let has_header = |name, value: &str| headers.get_all(name).iter().any(|found| found == value);
-    // Proxies replace the `Server` header, but keep these headers, which nodes add to every response.
-    let is_from_node = has_header(header::CONTENT_SECURITY_POLICY, "frame-ancestors 'none'")
-        && has_header(header::VARY, "origin");
-    if has_header(TUNNEL_STATE, "off") {
+    let has_state = |value: &str| headers.get_all(TUNNEL_STATE).iter().any(|found| found == value);
+    if has_state("off") {
         TunnelError::Disabled
-    } else if has_header(TUNNEL_STATE, "on") {
+    } else if has_state("on") {
         TunnelError::NoUpgrade
-    } else if is_from_node {
-        TunnelError::OldNode
     } else if status.is_server_error() {
         TunnelError::BadGateway(status)
     } else {

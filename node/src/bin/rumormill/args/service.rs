@@ -137,7 +137,6 @@ impl CheckArgs {
         for url in &self.check_http {
             let mut body = with_tls_options.clone();
             body.http = Some(url.clone());
-            // Nodes before 0.4.0 reject the field.
             body.follow_redirects = self.check_follow_redirects.then_some(true);
             bodies.push(body);
         }

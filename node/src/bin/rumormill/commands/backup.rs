@@ -20,7 +20,6 @@ use crate::support::connect::{
 use crate::support::output::print_streaming;
 use crate::support::terminal::Progress;
 use anyhow::{Context, bail, ensure};
-use hyper::StatusCode;
 use output::BackupFile;
 use rumormill_agent::backup::{BackupOptions, BackupSource, BackupSummary, StoredEntry, write_backup};
 use rumormill_agent::chunks::ChunkHash;
@@ -192,19 +191,12 @@ impl BackupSource for RemoteNode<'_> {
         match remote.fetch(hash).await {
             Ok(chunk) => Ok(Some(chunk.bytes)),
             Err(ChunkError::Missing) => Ok(None),
-            Err(error @ ChunkError::Unsupported) => {
-                warn!(target: "rumormill::backup", key, "{error}");
-                Ok(None)
-            }
             Err(error) => Err(error.into()),
         }
     }
 
     async fn leaf_records(&self, after: &str) -> anyhow::Result<LeafRecords> {
-        match self.pooled.get(&format!("leaf-records?after={}", query_value(after))).await {
-            // A node before 0.5.0 has no such route.
-            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(LeafRecords::default()),
-            page => page.map_err(explain_client_error),
-        }
+        let path = format!("leaf-records?after={}", query_value(after));
+        self.pooled.get(&path).await.map_err(explain_client_error)
     }
 }

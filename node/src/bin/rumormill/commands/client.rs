@@ -139,7 +139,7 @@ async fn print_keys(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
 }
 
-/// Prints a response verbatim, including the fields that the response types of 0.1.0 lack.
+/// Prints a response verbatim.
 async fn print_response(path: &str, target: &TargetNode) -> anyhow::Result<()> {
     print_json(&client(target)?.get::<Json>(path).await.map_err(explain_client_error)?)
 }

@@ -61,7 +61,7 @@ async fn select_down_members(
     for member in list.base.members.iter().filter(|member| member.status == Status::Down) {
         let age_ms = list.extension.down_for_ms.get(member.id.as_str());
         let age_ms =
-            *age_ms.context("--down-for needs a node of version 0.5.0 or later; name the members instead")?;
+            *age_ms.with_context(|| format!("the node does not say since when {} is down", member.id))?;
         if age_ms >= down_for_ms {
             selected.push((member.id.to_string(), age_ms));
         }

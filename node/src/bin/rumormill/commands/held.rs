@@ -5,12 +5,11 @@ use crate::os::files::make_stdout_private;
 use crate::support::connect::{Method, client, count_with_noun, explain_client_error, print_json};
 use crate::support::output::{format_age, print, print_bytes, replace_control_characters, table};
 use crate::support::terminal::{Progress, confirm};
-use anyhow::{Context, anyhow};
-use hyper::StatusCode;
+use anyhow::Context;
 use rumormill_agent::history::format_time;
 use rumormill_api::StatusView;
 use rumormill_api::held::{Decision, DecisionBody, HeldNode, HeldView, ReplacedValues};
-use rumormill_node::client::{Client, ClientError, query_value};
+use rumormill_node::client::{Client, query_value};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -30,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(args: &HeldArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
-    let view: HeldView = client.get("held").await.map_err(explain_missing_route)?;
+    let view: HeldView = client.get("held").await.map_err(explain_client_error)?;
     let decision = match args.action {
         None | Some(HeldAction::List) if args.target.json => return print_json(&view),
         None | Some(HeldAction::List) => {
@@ -83,12 +82,8 @@ pub(super) async fn concerns_node(client: &Client) -> bool {
 }
 
 async fn dismiss(client: &Client, args: &HeldArgs) -> anyhow::Result<()> {
-    let view: HeldView = match client.send(Method::DELETE, "held", None::<&()>).await {
-        Err(error) if error.status() == Some(StatusCode::METHOD_NOT_ALLOWED) => {
-            return Err(anyhow!("this node runs 0.5.0, which cannot dismiss a hold; upgrade it"));
-        }
-        result => result.map_err(explain_client_error)?,
-    };
+    let view: HeldView =
+        client.send(Method::DELETE, "held", None::<&()>).await.map_err(explain_client_error)?;
     if args.target.json {
         return print_json(&view);
     }
@@ -114,16 +109,8 @@ async fn report_replaced_values(client: &Client) -> anyhow::Result<()> {
     let mut values = Vec::new();
     let mut next = Some(String::new());
     while let Some(after) = next {
-        let page: ReplacedValues =
-            match client.get(&format!("held/replaced?after={}", query_value(&after))).await {
-                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => {
-                    eprintln!(
-                        "note: this node runs 0.5.0, which cannot list the values that a merge has replaced"
-                    );
-                    return Ok(());
-                }
-                page => page.map_err(explain_client_error)?,
-            };
+        let path = format!("held/replaced?after={}", query_value(&after));
+        let page: ReplacedValues = client.get(&path).await.map_err(explain_client_error)?;
         values.extend(page.values);
         next = page.next;
     }
@@ -144,13 +131,6 @@ async fn print_copy(client: &Client) -> anyhow::Result<()> {
     let backup = client.get_up_to("held/copy", usize::MAX).await.map_err(explain_client_error)?;
     make_stdout_private();
     print_bytes(&backup.context("the copy is too large")?)
-}
-
-fn explain_missing_route(error: ClientError) -> anyhow::Error {
-    if error.status() == Some(StatusCode::NOT_FOUND) {
-        return anyhow!("this node runs a version before 0.5.0, which holds back no node");
-    }
-    explain_client_error(error)
 }
 
 fn describe(view: &HeldView) -> String {
@@ -198,7 +178,7 @@ fn describe_sides(status: &StatusView, view: &HeldView) -> String {
     );
     for held in view.nodes.iter().filter(|held| !held.has_disk) {
         text += &format!(
-            "{} may not keep its copy, because it has no data directory or because 0.5.0 is in use; run `rumormill backup` on it first.\n",
+            "{} may not keep its copy, because it has no data directory; run `rumormill backup` on it first.\n",
             held.node
         );
     }

@@ -7,15 +7,12 @@ use crate::support::connect::{
 use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
 use crate::support::terminal::confirm;
-use anyhow::{anyhow, bail, ensure};
+use anyhow::ensure;
 use rumormill_api::StatusView;
 use rumormill_api::history::{ChangeList, KeyHistory, PrefixPurgeView, PurgeView, VersionState, VersionView};
-use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::client::{Client, key_path, query_value};
 use rumormill_node::history::{HistoryError, format_time};
 use rumormill_node::prefix::Prefix;
-
-const UNREPORTED_ROLLOUTS: &str = "note: this node runs a release before 0.4.0, so a rollout may keep a staged value or \
-                                   failure output; repeat the purge on an upgraded node";
 
 const NO_ROLLBACK: &str = "note: a later rollback cannot return to a value that the purge has kept; to allow that, write it \
                            again, or repeat its deployment with --retry";
@@ -33,7 +30,7 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
 async fn print_key_history(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Result<()> {
     let path = format!("history/keys/{}", key_path(key));
     let history: KeyHistory =
-        client.get(&format!("{path}?limit={}", args.limit)).await.map_err(explain_history_error)?;
+        client.get(&format!("{path}?limit={}", args.limit)).await.map_err(explain_client_error)?;
     ensure!(history.enabled, HistoryError::Disabled);
     if history.versions.is_empty() {
         let hint = if history.purged {
@@ -67,7 +64,7 @@ async fn print_recent_changes(client: &Client, args: &HistoryArgs) -> anyhow::Re
     if let Some(before) = args.before {
         path += &format!("&before_us={}", to_unix_us(client, before).await?);
     }
-    let list: ChangeList = client.get(&path).await.map_err(explain_history_error)?;
+    let list: ChangeList = client.get(&path).await.map_err(explain_client_error)?;
     ensure!(list.enabled, HistoryError::Disabled);
     if args.target.json {
         return print_json(&list);
@@ -90,11 +87,9 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
     }
     let path = format!("history/keys/{}", key_path(key));
     let purge: PurgeView =
-        client.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_history_error)?;
-    match purge.has_staged_value {
-        Some(true) => warn_of_staged_value(key),
-        Some(false) => {}
-        None => eprintln!("{UNREPORTED_ROLLOUTS}"),
+        client.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_client_error)?;
+    if purge.has_staged_value == Some(true) {
+        warn_of_staged_value(key);
     }
     let chunk_count = purge.chunks.unwrap_or(0);
     report_deleted_chunks(chunk_count);
@@ -124,16 +119,9 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         ))?;
     }
     let path = format!("history/changes?prefix={}", query_value(prefix.as_str()));
-    let purge: PrefixPurgeView = match client.send(Method::DELETE, &path, None::<&()>).await {
-        Err(ClientError::Refused(problem)) if problem.status == 405 => {
-            bail!("this node runs 0.2.0, which cannot purge a prefix; purge each key instead")
-        }
-        result => result.map_err(explain_history_error)?,
-    };
-    match &purge.staged_keys {
-        Some(keys) => keys.iter().for_each(|key| warn_of_staged_value(key)),
-        None => eprintln!("{UNREPORTED_ROLLOUTS}"),
-    }
+    let purge: PrefixPurgeView =
+        client.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_client_error)?;
+    purge.staged_keys.iter().flatten().for_each(|key| warn_of_staged_value(key));
     let chunk_count = purge.chunks.unwrap_or(0);
     report_deleted_chunks(chunk_count);
     if purge.values > 0 {
@@ -178,10 +166,6 @@ pub(super) async fn looks_like_prefix(client: &Client, key: &str) -> bool {
         && (key.ends_with('/') || has_changes(client, key).await)
 }
 
-pub(super) fn has_problem_type(error: &ClientError, name: &str) -> bool {
-    matches!(error, ClientError::Refused(problem) if problem.kind.strip_prefix("/problems/") == Some(name))
-}
-
 /// Converts a time to microseconds since the Unix epoch.
 pub(super) async fn to_unix_us(client: &Client, time: Time) -> anyhow::Result<u64> {
     Ok(match time {
@@ -193,17 +177,6 @@ pub(super) async fn to_unix_us(client: &Client, time: Time) -> anyhow::Result<u6
             .at_us
             .saturating_sub(age_us),
     })
-}
-
-pub(super) fn explain_history_error(error: ClientError) -> anyhow::Error {
-    match &error {
-        ClientError::Refused(problem)
-            if problem.status == 404 && !has_problem_type(&error, "no-such-version") =>
-        {
-            anyhow!("this node has no history, because it runs a release before 0.2.0; use another node")
-        }
-        _ => explain_client_error(error),
-    }
 }
 
 /// Prints a table in which the newest version comes last.

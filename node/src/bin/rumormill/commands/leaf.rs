@@ -5,7 +5,7 @@ use crate::os::files::make_stdout_private;
 use crate::support::connect::{Method, client, explain_client_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::{format_age, natural_sort_key, print, replace_control_characters, table};
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, ensure};
 use rumormill_api::inventory::MachineHealth;
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRemoval, LeafView, NewLeaf};
 use rumormill_core::{NodeId, service_name};
@@ -22,12 +22,9 @@ pub(crate) async fn run(command: LeafCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Like [`explain_client_error`], for the routes of leaves, which older nodes lack.
+/// Like [`explain_client_error`], for the routes of leaves.
 pub(super) fn explain_leaf_error(error: ClientError) -> anyhow::Error {
     match &error {
-        ClientError::Refused(problem) if problem.kind == "/problems/no-such-route" => {
-            anyhow!("this node does not support leaves; upgrade it to 0.5.0 or later")
-        }
         ClientError::Refused(problem) if problem.status == 422 => ExitError::usage(error),
         _ => explain_client_error(error),
     }

@@ -1,25 +1,23 @@
 //! `rumormill revoke`.
 
-use super::aborts::{self, if_found, is_running};
+use super::aborts;
 use crate::args::TargetNode;
 use crate::support::connect::{Method, client, explain_client_error, is_keyless, print_json};
 use crate::support::output::print;
 use rumormill_agent::tokens::TOKEN_PREFIX;
 use rumormill_api::RevokeBody;
 use rumormill_api::rollouts::{RevokedRollouts, RolloutView};
-use rumormill_node::client::Client;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
 struct Revocation {
     token: String,
-    /// `None` if the node runs a release before 0.4.0.
     #[serde(skip_serializing_if = "names_no_rollout")]
-    rollouts: Option<RevokedRollouts>,
+    rollouts: RevokedRollouts,
 }
 
-fn names_no_rollout(rollouts: &Option<RevokedRollouts>) -> bool {
-    rollouts.as_ref().is_none_or(|rollouts| *rollouts == RevokedRollouts::default())
+fn names_no_rollout(rollouts: &RevokedRollouts) -> bool {
+    *rollouts == RevokedRollouts::default()
 }
 
 pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()> {
@@ -59,36 +57,16 @@ pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()
             "warning: a restore separates this node from others, which still accept the token; see `rumormill held`, and revoke it there too"
         );
     }
-    match revocation.rollouts {
-        Some(rollouts) => {
-            aborts::report(&rollouts.aborted, target.json)?;
-            rollouts.unattributed.iter().for_each(warn_of_unattributed);
-        }
-        None => warn_of_all_running(&client).await,
-    }
+    aborts::report(&revocation.rollouts.aborted, target.json)?;
+    revocation.rollouts.unattributed.iter().for_each(warn_of_unattributed);
     Ok(())
-}
-
-/// Lists the rollouts of a node that cannot attribute any. The revocation has succeeded, so an error is only a warning.
-async fn warn_of_all_running(client: &Client) {
-    match if_found(client.rollouts().await) {
-        Ok(list) => list
-            .unwrap_or_default()
-            .rollouts
-            .iter()
-            .filter(|rollout| is_running(rollout))
-            .for_each(warn_of_unattributed),
-        Err(error) => {
-            eprintln!("warning: failed to list the rollouts: {error}; check `rumormill rollout list`")
-        }
-    }
 }
 
 fn warn_of_unattributed(rollout: &RolloutView) {
     let RolloutView { key, token, .. } = rollout;
     let name = if token.is_empty() { "no token name".to_owned() } else { format!("token name '{token}'") };
     eprintln!(
-        "warning: the rollout of {key} ({name}) may continue, because 0.3.0 knows no token IDs; if the revoked token \
+        "warning: the rollout of {key} ({name}) may continue, because its plan has no token ID; if the revoked token \
          started it, run `rumormill rollout abort KEY`"
     );
 }

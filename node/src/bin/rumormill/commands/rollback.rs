@@ -1,12 +1,10 @@
 //! `rumormill rollback`.
 
-mod old_node;
-
 use super::aborts;
-use super::history::{explain_history_error, has_problem_type, looks_like_prefix, to_unix_us};
+use super::history::{looks_like_prefix, to_unix_us};
 use crate::args::{RollbackArgs, Time};
 use crate::support::connect::{
-    Method, client, count_with_noun, explain_client_error, preview_value, print_json,
+    Method, client, count_with_noun, explain_client_error, has_problem_type, preview_value, print_json,
 };
 use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
@@ -16,7 +14,7 @@ use rumormill_api::StatusView;
 use rumormill_api::history::{KeyRollback, OverwrittenValue, PrefixRollback, RollbackChange, RollbackView};
 use rumormill_api::shell::operand;
 use rumormill_core::Status;
-use rumormill_node::client::{Client, ClientError, key_path};
+use rumormill_node::client::{Client, key_path};
 use rumormill_node::history::format_time;
 
 pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
@@ -58,15 +56,8 @@ async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow
     }
     let mut request = KeyRollback::default();
     request.version = args.to_version_or_time.clone();
-    request.dry_run = true;
-    let mut done = send_key_rollback(client, key, &request).await?;
-    if done.aborted.is_none() {
-        old_node::check_key_rollback(client, key, request.version.is_some(), &done).await?;
-    }
-    if !args.dry_run {
-        request.dry_run = false;
-        done = send_key_rollback(client, key, &request).await?;
-    }
+    request.dry_run = args.dry_run;
+    let done = send_key_rollback(client, key, &request).await?;
     print_plan(&done, args)?;
     // A failure of this request must not hide that the rollback has succeeded.
     if !done.changes.is_empty()
@@ -90,7 +81,7 @@ async fn send_key_rollback(
                  --to TIME"
             )))
         }
-        result => result.map_err(explain_history_error),
+        result => result.map_err(explain_client_error),
     }
 }
 
@@ -115,9 +106,6 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
         )));
     }
     let planned = send_prefix_rollback(client, &request).await?;
-    if planned.aborted.is_none() {
-        old_node::check_prefix_rollback(client, &request.prefix, &planned).await?;
-    }
     print_plan(&planned, args)?;
     warn_if_isolated(&status, request.to_us);
     if args.dry_run || (planned.changes.is_empty() && aborted_count(&planned) == 0) {
@@ -183,13 +171,10 @@ async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyh
             Err(anyhow!(
                 "{}; if `rumormill history{filter}` lists older versions, run \
                  `rumormill rollback KEY` for each key",
-                explain_history_error(error)
+                explain_client_error(error)
             ))
         }
-        Err(ClientError::Refused(problem)) if problem.detail.contains("unknown field `force`") => {
-            Err(anyhow!("this node runs 0.2.0, which has no --force; use an upgraded node"))
-        }
-        result => result.map_err(explain_history_error),
+        result => result.map_err(explain_client_error),
     }
 }
 

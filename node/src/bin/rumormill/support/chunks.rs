@@ -22,10 +22,6 @@ const BATCH_BYTES_MAX: usize = 48 << 10;
 pub(crate) enum ChunkError {
     #[error("the node lacks chunks of the bundle")]
     Missing,
-    #[error(
-        "the bundle is stored in chunks, which this node cannot serve; upgrade the node to 0.5.0 or later"
-    )]
-    Unsupported,
     #[error("the chunk {0} does not match its hash")]
     Damaged(ChunkHash),
     #[error("the node has deleted chunks during their upload, because of a purge")]
@@ -47,7 +43,6 @@ impl From<ClientError> for ChunkError {
     fn from(error: ClientError) -> Self {
         match &error {
             ClientError::Refused(problem) if problem.kind == "/problems/no-chunk" => Self::Missing,
-            ClientError::Refused(problem) if problem.status == 404 => Self::Unsupported,
             _ => Self::Client(error),
         }
     }

@@ -103,6 +103,9 @@ pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
         ClientError::UnexpectedResponse { .. } => {
             anyhow!("{error}; check that --url points to a Rumormill node")
         }
+        _ if has_problem_type(&error, "no-such-route") => anyhow!(
+            "the node lacks a route that this command needs; upgrade it, or select a node with an API with --url"
+        ),
         ClientError::Refused(ref problem) if problem.status == 404 => ExitError::not_found(error),
         ClientError::Url { .. } => ExitError::usage(format!("--url: {error}")),
         ClientError::Token => ExitError::usage(format!("--token: {error}")),
@@ -110,24 +113,13 @@ pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
     }
 }
 
-/// Like [`explain_client_error`], for the routes of rollouts, which older nodes lack.
-pub(crate) fn explain_rollout_error(error: ClientError) -> anyhow::Error {
-    match &error {
-        ClientError::Refused(problem) if problem.status == 404 && problem.kind != "/problems/no-rollout" => {
-            anyhow!("this node has no rollouts, because it runs a release before 0.3.0; upgrade it")
-        }
-        _ => explain_client_error(error),
-    }
+pub(crate) fn has_problem_type(error: &ClientError, name: &str) -> bool {
+    matches!(error, ClientError::Refused(problem) if problem.kind.strip_prefix("/problems/") == Some(name))
 }
 
 /// Like [`explain_client_error`], for the routes of deployments and of the inventory.
 pub(crate) fn explain_deploy_error(error: ClientError) -> anyhow::Error {
     match &error {
-        ClientError::Refused(problem)
-            if problem.status == 404 && problem.kind != "/problems/no-deployment" =>
-        {
-            anyhow!("this node does not support deployments; upgrade it to 0.4.0 or later")
-        }
         ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
         _ => explain_client_error(error),
     }
@@ -171,29 +163,24 @@ pub(crate) async fn wait_for_sync(
     loop {
         let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
         let is_overdue = started.elapsed() >= READY_WAIT / 2;
-        let reason = match &status.extension.sync {
-            // A node that became ready alone is synced, although the data of its first peer is still on its way.
-            Some(sync) if sync.ready && sync.awaits_cluster && has_live_peer(&status) && !is_overdue => {
-                "the node is joining".to_owned()
-            }
-            Some(sync) if sync.state == SyncState::Synced => return Ok(status),
-            Some(sync) if force == Some(true) && (sync.ready || (sync.awaits_seed && is_overdue)) => {
-                warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
-                return Ok(status);
-            }
-            Some(sync) if sync.state == SyncState::Incomplete || (sync.awaits_seed && is_overdue) => {
-                let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
-                bail!(
-                    "cannot {operation}: the node is {sync}, so data is missing; use another node with --url{option} (see also \
-                     `rumormill accept-loss --help`)"
-                )
-            }
-            Some(sync) => format!("the node is {sync}"),
-            // Versions before 0.2.0 report only readiness.
-            None => match client.readiness().await.map_err(explain_client_error)? {
-                Ok(()) => return Ok(status),
-                Err(reason) => reason,
-            },
+        let sync = status.extension.sync.as_ref().context("the node reports no sync state; upgrade it")?;
+        let lacks_seed = sync.awaits_seed && is_overdue;
+        // A node that became ready alone is synced, although the data of its first peer is still on its way.
+        let reason = if sync.ready && sync.awaits_cluster && has_live_peer(&status) && !is_overdue {
+            "the node is joining".to_owned()
+        } else if sync.state == SyncState::Synced {
+            return Ok(status);
+        } else if force == Some(true) && (sync.ready || lacks_seed) {
+            warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
+            return Ok(status);
+        } else if sync.state == SyncState::Incomplete || lacks_seed {
+            let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
+            bail!(
+                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url{option} (see also \
+                 `rumormill accept-loss --help`)"
+            )
+        } else {
+            format!("the node is {sync}")
         };
         ensure!(
             started.elapsed() <= READY_WAIT,
@@ -268,6 +255,17 @@ pub(crate) fn plain_text(value: &Json) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn missing_route_is_not_a_missing_key() {
+        let refusal = |name: &str| {
+            let problem = serde_json::json!({ "type": format!("/problems/{name}"), "title": "", "status": 404, "detail": "" });
+            explain_client_error(ClientError::Refused(serde_json::from_value(problem).expect("a problem")))
+        };
+        assert!(refusal("no-such-key").is::<ExitError>());
+        let error = refusal("no-such-route");
+        assert!(!error.is::<ExitError>() && error.to_string().contains("upgrade it"), "{error}");
+    }
 
     #[test]
     fn failure_at_an_implied_port_names_the_usual_one() {

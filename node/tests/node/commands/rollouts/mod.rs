@@ -4,10 +4,10 @@ mod commands;
 mod consumers;
 /// `rollback`, `restore`, a purge and `revoke` during a rollout.
 mod emergency;
+/// A node that has more running rollouts than it can list.
+mod long_list;
 /// Consumers of a node that overlooks the deadline, or whose watches lag behind a commit.
 mod mock_node;
-/// Commands against a node of 0.3.0 that has more running rollouts than it can list.
-mod old_node;
 /// Restores despite daemons, leftover commands and changes of other keys.
 mod restores;
 /// The systemd units for consumers in `deploy/`.

@@ -5,7 +5,7 @@
 use super::poller::{Consumer, Poller};
 use super::shared::Shared;
 use crate::args::TargetNode;
-use crate::support::connect::explain_rollout_error;
+use crate::support::connect::explain_client_error;
 use crate::support::runner::Supervisor;
 use rumormill_agent::rollouts::{consumer_body, parse_offer};
 use rumormill_api::exact::EntryView;
@@ -218,7 +218,7 @@ impl Consumer for Registration {
     }
 
     fn explain(error: ClientError) -> anyhow::Error {
-        explain_rollout_error(error)
+        explain_client_error(error)
     }
 }
 

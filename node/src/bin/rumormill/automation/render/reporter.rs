@@ -117,7 +117,7 @@ async fn send_reports(mut progress: watch::Receiver<Progress>, service: String, 
         progress.borrow().gaps.add_to(&mut body.report);
         body.report.state = state;
         body.report.cause = (state == MachineState::Failing).then_some(MachineCause::Render);
-        // The consumer's other requests log an outage, and a node of 0.3.0 has no inventory.
+        // The consumer's other requests log an outage.
         if let Ok(client) = client(&args.target)
             && let Err(error) = send_report(&body, &client).await
             && error.status() == Some(StatusCode::CONFLICT)

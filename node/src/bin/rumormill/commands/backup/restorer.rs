@@ -161,10 +161,6 @@ impl RestoreTarget for Restorer<'_> {
         match error.status() {
             // A token that may not write fails at the first missing key, with a more specific message.
             Some(StatusCode::FORBIDDEN) => Ok(()),
-            Some(StatusCode::NOT_FOUND) => {
-                warn!(target: "rumormill::backup", "the node runs a version before 0.5.0, so nodes with data from before this restore will not be held back");
-                Ok(())
-            }
             _ => Err(explain_client_error(error).context("failed to begin the restore; nothing was written")),
         }
     }
@@ -251,12 +247,7 @@ impl RestoreTarget for Restorer<'_> {
             }
             RestoreStep::Append { kind, values, offset } => {
                 let body = AppendBody::new(kind, values, offset);
-                match self.send(Method::POST, &path("restores"), Condition::Always, Some(&body)).await {
-                    Err(error) if status_of(&error) == Some(StatusCode::NOT_FOUND) => bail!(
-                        "this node cannot restore all concurrent writes to this {kind}; upgrade it to 0.6.0 or later"
-                    ),
-                    result => result,
-                }
+                self.send(Method::POST, &path("restores"), Condition::Always, Some(&body)).await
             }
             RestoreStep::Increment { by, condition } => {
                 self.send(Method::POST, &path("counters"), condition, Some(&CounterBody { by })).await
@@ -306,7 +297,7 @@ fn explain_chunk_error(error: ChunkError) -> anyhow::Error {
         ChunkError::Client(error) => error.into(),
         ChunkError::Missing => anyhow!(
             "neither the file nor the node has all chunks of this bundle; include its lines named rumormill:rollout:chunk:KEY:HASH, \
-             which backups have since 0.5.0, or deploy the files again"
+             or deploy the files again"
         ),
         error => error.into(),
     }

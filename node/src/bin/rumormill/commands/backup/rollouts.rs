@@ -1,8 +1,7 @@
 //! Aborts the rollouts of the keys in a backup.
 
-use crate::commands::aborts::{if_found, is_running};
-use crate::commands::history::has_problem_type;
-use crate::support::connect::explain_client_error;
+use crate::commands::aborts::is_running;
+use crate::support::connect::{explain_client_error, has_problem_type};
 use anyhow::bail;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_node::client::Client;
@@ -41,7 +40,7 @@ pub(super) async fn abort(
 }
 
 async fn find_running(client: &Client, keys: &BTreeSet<String>) -> anyhow::Result<Vec<RolloutView>> {
-    let mut list = if_found(client.rollouts().await)?.unwrap_or_default();
+    let mut list = client.rollouts().await.map_err(explain_client_error)?;
     // The list is bounded, and begins with the running rollouts.
     let may_omit_running = list.omitted > 0 && list.rollouts.iter().all(is_running);
     if !may_omit_running {
@@ -50,9 +49,13 @@ async fn find_running(client: &Client, keys: &BTreeSet<String>) -> anyhow::Resul
     }
     let mut running = Vec::new();
     for key in keys {
-        if let Some(mut rollout) = if_found(client.rollout(key).await)?.filter(is_running) {
-            rollout.value = None;
-            running.push(rollout);
+        match client.rollout(key).await {
+            Ok(mut rollout) if is_running(&rollout) => {
+                rollout.value = None;
+                running.push(rollout);
+            }
+            Err(error) if !has_problem_type(&error, "no-rollout") => return Err(explain_client_error(error)),
+            _ => {}
         }
     }
     Ok(running)

@@ -2,7 +2,7 @@
 
 use rumormill_api::causes::{self, Group, Input, Record};
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_api::inventory::{DeploymentList, abbreviate};
+use rumormill_api::inventory::abbreviate;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
 use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView, SyncView};
@@ -58,13 +58,8 @@ async fn describe_open_incidents(
     lacks_data: bool,
 ) -> Result<Vec<String>, ClientError> {
     let instances = client.instances().await?;
-    // Version 0.1.0 records no incidents, so its failures have no start time.
-    let mut list = if status.version == "0.1.0" {
-        ExtendedIncidentList::default()
-    } else {
-        client.get("incidents").await?
-    };
-    let mut deployments = mem::take(&mut list.deployments);
+    let mut list: ExtendedIncidentList = client.get("incidents").await?;
+    let deployments = mem::take(&mut list.deployments);
     let mut lines: Vec<String> = fetch_open_incident_groups(client, status, &instances, list)
         .await?
         .iter()
@@ -80,30 +75,10 @@ async fn describe_open_incidents(
         Ok(list) => {
             lines.extend(list.rollouts.iter().filter(|rollout| rollout.is_incident).map(describe_rollout))
         }
-        // Releases before 0.3.0 lack the route, and respond with 403 to a scoped token.
-        Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
         Err(error) => lines.push(format!("unknown: failed to list the rollouts: {error}")),
-    }
-    if status.version.starts_with("0.4.") {
-        match client.get("deployments").await {
-            Ok(list) => deployments = drift_of_old_node(&list),
-            Err(error) => lines.push(format!("unknown: failed to list the deployments: {error}")),
-        }
     }
     lines.extend(describe_deployments(&deployments));
     Ok(lines)
-}
-
-/// Returns the drift in the inventory of a node of 0.4.0, which does not record it as an incident.
-fn drift_of_old_node(list: &DeploymentList) -> Vec<DeploymentIncident> {
-    let mut incidents = Vec::new();
-    for view in &list.deployments {
-        if let Some(mut incident) = DeploymentIncident::of_drift(view) {
-            incident.detail = view.describe_drift();
-            incidents.push(incident);
-        }
-    }
-    incidents
 }
 
 /// Returns one line for each open halt or outage, and then one for each key that has drift. Keys of the same template share a line.

@@ -27,7 +27,7 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     }
     let client = client(target)?;
     let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
-    // Older nodes and nodes without a DNS server do not have this route.
+    // A node without a DNS server does not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
         return print_json(&StatusWithDns { status, dns });

@@ -2,7 +2,7 @@
 
 use crate::args::TargetNode;
 use crate::commands::rollout::report_abort;
-use crate::support::connect::{client, explain_rollout_error};
+use crate::support::connect::{client, explain_client_error};
 use hyper::StatusCode;
 use rumormill_api::shell::operand;
 use rumormill_node::client::ClientError;
@@ -21,5 +21,5 @@ fn explain_abort_error(mut error: ClientError, key: &str) -> anyhow::Error {
             operand(&key)
         );
     }
-    explain_rollout_error(error)
+    explain_client_error(error)
 }

@@ -1,18 +1,16 @@
 //! `rumormill deploy history`.
 
 use crate::args::DeployHistoryArgs;
-use crate::commands::history::has_problem_type;
 use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{print, table};
-use anyhow::anyhow;
 use rumormill_api::revisions::{RevisionList, RevisionState, RevisionView};
-use rumormill_node::client::{ClientError, key_path};
+use rumormill_node::client::key_path;
 use rumormill_node::history::format_time;
 
 pub(super) async fn run(args: &DeployHistoryArgs) -> anyhow::Result<()> {
     let DeployHistoryArgs { key, limit, target } = args;
     let path = format!("revisions/{}?limit={limit}", key_path(key));
-    let list: RevisionList = client(target)?.get(&path).await.map_err(explain_revision_error)?;
+    let list: RevisionList = client(target)?.get(&path).await.map_err(explain_client_error)?;
     if target.json {
         return print_json(&list);
     }
@@ -22,13 +20,6 @@ pub(super) async fn run(args: &DeployHistoryArgs) -> anyhow::Result<()> {
         eprintln!("note: older revisions may exist; list them with a higher --limit");
     }
     Ok(())
-}
-
-pub(super) fn explain_revision_error(error: ClientError) -> anyhow::Error {
-    if has_problem_type(&error, "no-such-route") {
-        return anyhow!("this node cannot list or roll back revisions; upgrade the node to 0.5.0 or later");
-    }
-    explain_client_error(error)
 }
 
 fn format_row(write: &RevisionView) -> [String; 8] {

@@ -1,9 +1,8 @@
 //! `rumormill deploy rollback`: previews a rollback, and then makes exactly that one.
 
-use super::history::explain_revision_error;
 use crate::args::DeployRollbackArgs;
 use crate::commands::aborts;
-use crate::support::connect::{client, print_json};
+use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{print, replace_control_characters};
 use crate::support::terminal::confirm;
 use anyhow::anyhow;
@@ -64,8 +63,8 @@ pub(super) async fn run(args: &DeployRollbackArgs) -> anyhow::Result<()> {
 async fn send(key: &str, request: &BundleRollback, client: &Client) -> anyhow::Result<BundleRollbackView> {
     let path = format!("rollback/bundles/{}", key_path(key));
     client.send(Method::POST, &path, Some(request)).await.map_err(|error| match &error {
-        ClientError::Refused(problem) if problem.status < 500 => explain_revision_error(error),
-        _ if request.dry_run => explain_revision_error(error),
+        ClientError::Refused(problem) if problem.status < 500 => explain_client_error(error),
+        _ if request.dry_run => explain_client_error(error),
         // A repetition would go one more step back.
         _ => anyhow!(
             "{error}; check `rumormill deploy history {argument}` before you repeat the rollback",

@@ -3,8 +3,7 @@
 use crate::args::TargetNode;
 use crate::support::connect::{client, count_with_noun, explain_deploy_error, print_json};
 use crate::support::output::{format_age, print, replace_control_characters, table};
-use anyhow::anyhow;
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
 use rumormill_api::next_step::NextStep;
 use rumormill_core::NodeId;
@@ -28,19 +27,10 @@ pub(super) async fn print_inventory(key: Option<&str>, target: &TargetNode) -> a
 }
 
 pub(super) async fn resume(key: &str, only_if_stalled: bool, target: &TargetNode) -> anyhow::Result<()> {
-    // An older node would ignore a parameter, and lift a halt.
     let route = if only_if_stalled { "stalls" } else { "halts" };
     let path = format!("{route}/{}", key_path(key));
     let response = client(target)?.send(Method::DELETE, &path, None::<&()>).await;
-    let view: DeploymentView = response.map_err(|error| match error.status() {
-        Some(StatusCode::NOT_FOUND) if only_if_stalled => anyhow!(
-            "this node does not support --stalled; use a node of 0.7.0 or later, or omit the option, which would also lift a halt"
-        ),
-        Some(StatusCode::NOT_FOUND) => {
-            anyhow!("this node does not support halts; upgrade it to 0.5.0 or later")
-        }
-        _ => explain_deploy_error(error),
-    })?;
+    let view: DeploymentView = response.map_err(explain_deploy_error)?;
     if target.json {
         return print_json(&view);
     }

@@ -6,7 +6,7 @@ pub(super) mod follow;
 mod start;
 
 use crate::args::{RolloutCommand, TargetNode};
-use crate::support::connect::{client, count_with_noun, explain_rollout_error, print_json};
+use crate::support::connect::{client, count_with_noun, explain_client_error, print_json};
 use crate::support::output::print;
 use rumormill_api::rollouts::RolloutView;
 use rumormill_api::shell::operand;
@@ -21,7 +21,7 @@ pub(crate) async fn run(command: RolloutCommand) -> anyhow::Result<()> {
 }
 
 async fn print_rollout_status(key: &str, follows: bool, target: &TargetNode) -> anyhow::Result<()> {
-    let rollout = client(target)?.rollout(key).await.map_err(explain_rollout_error)?;
+    let rollout = client(target)?.rollout(key).await.map_err(explain_client_error)?;
     if follows {
         return follow::print_progress_until_end(rollout, target).await;
     }
@@ -29,7 +29,7 @@ async fn print_rollout_status(key: &str, follows: bool, target: &TargetNode) -> 
 }
 
 async fn print_rollouts(target: &TargetNode) -> anyhow::Result<()> {
-    let list = client(target)?.rollouts().await.map_err(explain_rollout_error)?;
+    let list = client(target)?.rollouts().await.map_err(explain_client_error)?;
     if target.json {
         return print_json(&list);
     }
@@ -40,7 +40,7 @@ async fn print_rollouts(target: &TargetNode) -> anyhow::Result<()> {
 }
 
 async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyhow::Result<()> {
-    let rollout = client(target)?.abort_rollout(key, id).await.map_err(explain_rollout_error)?;
+    let rollout = client(target)?.abort_rollout(key, id).await.map_err(explain_client_error)?;
     report_abort(&rollout, target)
 }
 

@@ -3,9 +3,7 @@
 use super::{describe, diff, follow};
 use crate::args::{RolloutStartArgs, parse};
 use crate::support::advice::with_flags;
-use crate::support::connect::{
-    client, count_with_noun, decode_entry, explain_client_error, explain_rollout_error, print_json,
-};
+use crate::support::connect::{client, count_with_noun, decode_entry, explain_client_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
@@ -139,12 +137,8 @@ async fn send_start_request(
 ) -> anyhow::Result<RolloutStart> {
     let _progress = Progress::start_timer("checking the participants");
     client.start_rollout(key, request).await.map_err(|error| match &error {
-        // A node of 0.3.0 has no problem type for a field that it does not know.
-        ClientError::Refused(problem) if problem.detail.contains("unknown field") => {
-            anyhow!("the node does not support --warm-up, --repair or --alone; upgrade it to 0.4.0 or later")
-        }
         ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
-        ClientError::Refused(problem) if problem.status != 504 => explain_rollout_error(error),
+        ClientError::Refused(problem) if problem.status != 504 => explain_client_error(error),
         _ if request.dry_run => explain_client_error(error),
         _ => anyhow!(
             "{error}; the rollout may have started, so check `rumormill rollout status {argument}`",
@@ -177,13 +171,7 @@ fn show_preview(
 }
 
 fn print_warnings(preview: &RolloutStart) {
-    let Some(warnings) = &preview.warnings else {
-        eprintln!(
-            "warning: the node runs 0.3.0, so a crash loop or a dead machine may not stop the rollout; upgrade all nodes"
-        );
-        return;
-    };
-    for warning in warnings {
+    for warning in preview.warnings.iter().flatten() {
         eprintln!("warning: {}", with_flags(&warning.detail));
     }
 }
