@@ -18,7 +18,7 @@
 #
 # The image needs no init program, because a node that runs as PID 1 reaps orphaned processes.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --profile packaged --locked -p rumormill-node

@@ -27,7 +27,7 @@ jobs:
     # As root on Debian, xtask installs the browser, the cross-compilers and the emulators. See system.yml for the options.
     container:
       # The lints need the Rust version that Cargo.toml declares.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size 2g
     env:
       CARGO_INCREMENTAL: "0"

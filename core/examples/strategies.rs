@@ -81,7 +81,7 @@ impl State for Counter {
     }
 
     fn marshal(&self) -> Vec<u8> {
-        postcard::to_allocvec(&self.counts).expect("encoding to memory does not fail")
+        postcard::to_vec(&self.counts).expect("encoding to memory does not fail")
     }
 
     fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError> {

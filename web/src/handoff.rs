@@ -17,7 +17,7 @@ pub enum LabInput {
 impl LabInput {
     /// Navigates to the Lab, which opens this input.
     pub fn open(&self) {
-        let bytes = postcard::to_allocvec(self).expect("serialising to memory cannot fail");
+        let bytes = postcard::to_vec(self).expect("serialising to memory cannot fail");
         REQUEST.set(&Request::OpenInLab(bytes));
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u32 {
 /// Encodes a value as compressed, URL-safe text. Returns `None` if the serialised value exceeds `bytes_max`;
 /// pass the same limit to [`unpack`].
 pub fn pack(value: &impl Serialize, bytes_max: usize) -> Option<String> {
-    let bytes = postcard::to_allocvec(value).expect("serialising to memory cannot fail");
+    let bytes = postcard::to_vec(value).expect("serialising to memory cannot fail");
     if bytes.len() > bytes_max {
         return None;
     }

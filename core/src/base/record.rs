@@ -9,10 +9,11 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::convert::Infallible;
 use core::fmt;
 use postcard::de_flavors::Flavor;
 use postcard::ser_flavors;
-use postcard::{Deserializer, Error};
+use postcard::{Deserializer, SerializerError, UnexpectedEnd};
 use serde::de::{DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer, de};
 
@@ -175,12 +176,14 @@ pub fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
     try_append(value, bytes).expect("these types always encode")
 }
 
+type EncodeError = SerializerError<Infallible, Infallible>;
+
 /// Like [`encode`], for a value that contains an application's types.
-pub(crate) fn try_encode(value: &impl Serialize) -> Result<Vec<u8>, Error> {
+pub(crate) fn try_encode(value: &impl Serialize) -> Result<Vec<u8>, EncodeError> {
     try_append(value, Vec::with_capacity(INITIAL_CAPACITY))
 }
 
-fn try_append(value: &impl Serialize, bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
+fn try_append(value: &impl Serialize, bytes: Vec<u8>) -> Result<Vec<u8>, EncodeError> {
     postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, pending_zero_count: 0 })
 }
 
@@ -196,14 +199,16 @@ struct ZeroTrimmingWriter {
 
 impl ser_flavors::Flavor for ZeroTrimmingWriter {
     type Output = Vec<u8>;
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.pending_zero_count = if byte == 0 { self.pending_zero_count + 1 } else { 0 };
         self.bytes.push(byte);
         Ok(())
     }
 
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         self.pending_zero_count = match bytes {
             [] => self.pending_zero_count,
             [0] => self.pending_zero_count + 1,
@@ -213,7 +218,7 @@ impl ser_flavors::Flavor for ZeroTrimmingWriter {
         Ok(())
     }
 
-    fn finalize(mut self) -> postcard::Result<Vec<u8>> {
+    fn finalize(mut self) -> Result<Vec<u8>, Infallible> {
         self.bytes.truncate(self.bytes.len() - self.pending_zero_count.min(usize::from(UNSENT_MAX)));
         Ok(self.bytes)
     }
@@ -231,7 +236,7 @@ pub(crate) fn decode_with_trailer<T: DeserializeOwned, U: DeserializeOwned + Def
 ) -> Result<(T, U), String> {
     let mut reader =
         Deserializer::from_flavor(ZeroPaddingReader { unread_bytes: body, padding_zeros_read: 0 });
-    let value = T::deserialize(&mut reader).map_err(|error| alloc::format!("{error}"))?;
+    let value = T::deserialize(&mut reader).map_err(|error| alloc::format!("{error:?}"))?;
     Ok((value, U::deserialize(&mut reader).unwrap_or_default()))
 }
 
@@ -243,34 +248,34 @@ struct ZeroPaddingReader<'de> {
 
 impl<'de> Flavor<'de> for ZeroPaddingReader<'de> {
     type Remainder = ();
-    type Source = &'de [u8];
+    type PopError = UnexpectedEnd;
+    type FinalizeError = Infallible;
 
-    fn pop(&mut self) -> postcard::Result<u8> {
+    fn pop(&mut self) -> Result<u8, UnexpectedEnd> {
         if let Some((first, rest)) = self.unread_bytes.split_first() {
             self.unread_bytes = rest;
             return Ok(*first);
         }
         self.padding_zeros_read += 1;
-        if self.padding_zeros_read > MISSING_MAX { Err(Error::DeserializeUnexpectedEnd) } else { Ok(0) }
+        if self.padding_zeros_read > MISSING_MAX { Err(UnexpectedEnd) } else { Ok(0) }
     }
 
     fn size_hint(&self) -> Option<usize> {
         Some(self.unread_bytes.len())
     }
 
-    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
+    fn try_take_n(&mut self, count: usize) -> Result<&'de [u8], UnexpectedEnd> {
         // The encoder omits trailing zero bytes, and cannot distinguish a string of one zero byte from the
         // number 0. Restore such a string if the input has ended.
         if count == 1 && self.unread_bytes.is_empty() {
             return self.pop().map(|_| &[0][..]);
         }
-        let (taken, rest) =
-            self.unread_bytes.split_at_checked(count).ok_or(Error::DeserializeUnexpectedEnd)?;
+        let (taken, rest) = self.unread_bytes.split_at_checked(count).ok_or(UnexpectedEnd)?;
         self.unread_bytes = rest;
         Ok(taken)
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }

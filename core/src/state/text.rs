@@ -151,7 +151,7 @@ impl State for Text {
     }
 
     fn marshal(&self) -> Vec<u8> {
-        postcard::to_allocvec(&self.current).expect("encoding to memory does not fail")
+        postcard::to_vec(&self.current).expect("encoding to memory does not fail")
     }
 
     fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError> {

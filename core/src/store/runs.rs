@@ -213,7 +213,7 @@ mod tests {
             assert_eq!(numbers(&joined), &in_a | &in_b);
             let again: SequenceSet = (&in_a | &in_b).into_iter().rev().map(|n| (n, n)).collect();
             assert_eq!(joined, again, "equal sets have equal runs and hashes");
-            let bytes = postcard::to_allocvec(&joined).expect("encoding to memory does not fail");
+            let bytes = postcard::to_vec(&joined).expect("encoding to memory does not fail");
             assert_eq!(postcard::from_bytes::<SequenceSet>(&bytes), Ok(joined));
         }
     }

@@ -79,7 +79,7 @@ const WRITER: u8 = 1;
 const PLACE: u8 = 2;
 
 fn encode_record(kind: u8, key: &[u8], value: Option<&impl Serialize>) -> Saved {
-    let bytes = |value| postcard::to_allocvec(value).expect("encoding to memory does not fail");
+    let bytes = |value| postcard::to_vec(value).expect("encoding to memory does not fail");
     Saved { key: [&[kind], key].concat(), value: value.map(bytes) }
 }
 
@@ -209,7 +209,7 @@ impl Store {
     /// Serializes the whole store into one buffer.
     pub fn encode(&self) -> Vec<u8> {
         let records: Vec<Saved> = self.all_saved_records().collect();
-        postcard::to_allocvec(&records).expect("encoding to memory does not fail")
+        postcard::to_vec(&records).expect("encoding to memory does not fail")
     }
 
     /// Restores a store from the output of [`encode`](Self::encode). See [`Store::load`] for the meaning of

@@ -126,7 +126,7 @@ fn encode_postcard(number: u64, message: &impl Serialize) -> Result<Bytes, Strin
     // The first byte is the message type. `message` can be empty, because the record encoding omits trailing
     // zeros and the first `Message` variant has type 0.
     let (kind, body) = message.split_first().unwrap_or((&0, &[]));
-    let head = postcard::to_allocvec(&(number, *kind, body.len() as u32)).expect("numbers encode");
+    let head = postcard::to_vec(&(number, *kind, body.len() as u32)).expect("numbers encode");
     Ok([&head, body].concat().into())
 }
 

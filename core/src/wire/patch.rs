@@ -111,7 +111,7 @@ fn index_slot(window: &[u8]) -> usize {
 }
 
 fn push_step(patch: &mut Vec<u8>, step: Step<'_>) {
-    patch.extend(postcard::to_allocvec(&step).expect("encoding to memory does not fail"));
+    patch.extend(postcard::to_vec(&step).expect("encoding to memory does not fail"));
 }
 
 #[cfg(test)]

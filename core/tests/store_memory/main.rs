@@ -44,7 +44,7 @@ fn replicate(source: &Store) -> Store {
     loop {
         let batch = source.delta(&replica.digest(None), NOW).expect("a response").delta;
         // Decoding gives the replica its own copy of each key and value.
-        let batch = postcard::from_bytes(&postcard::to_allocvec(&batch).expect("encode")).expect("decode");
+        let batch = postcard::from_bytes(&postcard::to_vec(&batch).expect("encode")).expect("decode");
         if replica.merge(batch, None, NOW).expect("a valid delta").more.is_none() {
             assert_eq!(replica.version(), source.version());
             return replica;

@@ -52,7 +52,7 @@ fn listen(server: Rc<RefCell<Server>>) {
 fn post_events(server: &mut Server) {
     let events = server.take_events();
     if !events.is_empty() {
-        let bytes = postcard::to_allocvec(&events).expect("events are serialisable");
+        let bytes = postcard::to_vec(&events).expect("events are serialisable");
         scope().post_message(&Uint8Array::from(&bytes[..])).expect("bytes are cloneable");
     }
 }

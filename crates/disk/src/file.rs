@@ -204,7 +204,7 @@ impl File {
                 }
             }
             if let Some(Metadata { owner, contacts }) = metadata {
-                let contacts = postcard::to_allocvec(contacts).expect("encoding to memory does not fail");
+                let contacts = postcard::to_vec(contacts).expect("encoding to memory does not fail");
                 let mut about = transaction.open_table(ABOUT)?;
                 about.insert("format", FORMAT.to_le_bytes().as_slice())?;
                 about.insert("cluster", owner.cluster.as_bytes())?;

@@ -37,8 +37,7 @@ impl Tracer {
         let record = TraceRecord { at, node: node.cloned(), event };
         if self.is_hashing_enabled {
             self.encoding_buffer.clear();
-            let bytes = core::mem::take(&mut self.encoding_buffer);
-            self.encoding_buffer = postcard::to_extend(&record, bytes).expect("trace records always encode");
+            postcard::to_extend(&record, &mut self.encoding_buffer).expect("trace records always encode");
             self.hash = xxh3_64_with_seed(&self.encoding_buffer, self.hash);
         }
         if self.records_max == 0 {

@@ -78,7 +78,6 @@ async fn clock_offset_from_a_peer_is_reported() {
     tokio::spawn(async move {
         let mut links = Vec::new();
         while let Ok((stream, _)) = listener.accept().await {
-            #[expect(clippy::result_large_err, reason = "the library wants this type")]
             let answer = |_: &Request, mut response: Response| {
                 let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
                 let clock = (now.as_micros() + 3_600_000_000).to_string().parse().expect("digits");

@@ -178,6 +178,7 @@ fn tls_config() -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
         .expect("failed to generate a certificate");
     let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+    #[allow(deprecated, reason = "the workspace manifest explains the choice of ring")]
     let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let config =
         config.with_safe_default_protocol_versions().expect("the provider supports the default TLS versions");

@@ -28,7 +28,7 @@ impl<T> Shared<T> {
 
 impl<T: Serialize> Shared<T> {
     pub fn set(&self, value: &T) {
-        let bytes = postcard::to_allocvec(value).expect("serialising to memory cannot fail");
+        let bytes = postcard::to_vec(value).expect("serialising to memory cannot fail");
         assign(self.name, &Uint8Array::from(&bytes[..]));
     }
 }

@@ -86,7 +86,7 @@ fn send(id: u64, message: PageMessage) {
             }
         }
         if let Some(worker) = &client.worker {
-            worker.send(&postcard::to_allocvec(&(id, message)).expect("a message is serialisable"));
+            worker.send(&postcard::to_vec(&(id, message)).expect("a message is serialisable"));
         }
     });
 }

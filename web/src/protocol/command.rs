@@ -229,7 +229,7 @@ pub enum Report {
 }
 
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(message).expect("serialising to memory cannot fail")
+    postcard::to_vec(message).expect("serialising to memory cannot fail")
 }
 
 /// Decodes a command, executes it with `execute` and encodes the report.

@@ -13,7 +13,7 @@ pub(super) const GECKODRIVER: (&str, &str) = ("geckodriver", "0.37.1");
 
 pub(super) const CARGO_DENY: (&str, &str) = ("cargo-deny", "0.19.0");
 
-/// The newest Trunk that builds with the workspace's `rust-version`. Trunk 0.22 needs a newer compiler.
+/// The version of Trunk that conda-forge has, and whose checksums `archives.sha256` lists.
 pub(super) const TRUNK: (&str, &str) = ("trunk", "0.21.14");
 
 /// Returns `true` if micromamba is on `path`.

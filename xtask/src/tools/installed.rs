@@ -16,7 +16,7 @@ use std::{
 const TRUNK_VERSION: &str = conda::TRUNK.1;
 
 /// This tool reads rustdoc's JSON output, so a newer Rust toolchain may need a newer version.
-const SEMVER_CHECKS_VERSION: &str = "0.51.0";
+const SEMVER_CHECKS_VERSION: &str = "0.52.0";
 
 /// The version of cargo-deb, which builds the Debian package.
 const CARGO_DEB_VERSION: &str = "3.8.0";

@@ -19,7 +19,7 @@ pub(super) struct Package {
 
 /// The accessibility checker. The browser tests inject it into the page; it is not part of the bundle.
 pub(super) const AXE: Package =
-    Package { name: "axe-core", version: "4.14.1", extra_packages: &[], directory: "axe" };
+    Package { name: "axe-core", version: "4.14.2", extra_packages: &[], directory: "axe" };
 
 /// The Consul client for Node.js.
 pub(super) const CONSUL: Package = Package {

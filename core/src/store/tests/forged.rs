@@ -229,7 +229,7 @@ proptest! {
         a.delete(&key("c1"), second(1));
         let mut b = store("b");
         let request = b.create_sync_request(None);
-        let mut bytes = postcard::to_allocvec(&answer(&a, &request)).expect("encoding to memory does not fail");
+        let mut bytes = postcard::to_vec(&answer(&a, &request)).expect("encoding to memory does not fail");
         let saved = a.encode();
         for (at, value) in flips {
             let at = usize::from(at) % bytes.len();
@@ -247,8 +247,7 @@ proptest! {
 
 #[test]
 fn context_with_unsorted_ranges_is_rejected() {
-    let bytes =
-        postcard::to_allocvec(&(Vec::<(u32, u32)>::new(), vec![("b", vec![(1, 0)]), ("a", vec![(1, 0)])]));
+    let bytes = postcard::to_vec(&(Vec::<(u32, u32)>::new(), vec![("b", vec![(1, 0)]), ("a", vec![(1, 0)])]));
     assert!(
         postcard::from_bytes::<SeenSequences>(&bytes.expect("encoding to memory does not fail")).is_err()
     );
@@ -261,7 +260,7 @@ fn overly_fragmented_context_is_rejected() {
     let mut a = store("a");
     let mut take = |runs: u32, entry_keys: u32| {
         let from = (0..entry_keys).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
-        let seen = postcard::to_allocvec(&(vec![(2, 0); runs as usize], from)).expect("it encodes");
+        let seen = postcard::to_vec(&(vec![(2, 0); runs as usize], from)).expect("it encodes");
         let request = a.create_sync_request(None);
         let mut delta = answer(&store("b"), &request);
         delta.writers.push(writer("x", 1));

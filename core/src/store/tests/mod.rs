@@ -51,7 +51,7 @@ fn second(n: u64) -> Instant {
 
 /// Encodes and decodes a delta. Returns its encoded size and the decoded copy.
 fn travel(delta: &Delta) -> (usize, Delta) {
-    let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
+    let bytes = postcard::to_vec(delta).expect("encoding to memory does not fail");
     (bytes.len(), postcard::from_bytes(&bytes).expect("the encoded delta decodes"))
 }
 

@@ -475,7 +475,7 @@ impl Attack {
 
 /// Encodes and decodes a delta, so that only serialized data reaches the receiver.
 fn round_trip(delta: &Delta) -> Delta {
-    let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
+    let bytes = postcard::to_vec(delta).expect("encoding to memory does not fail");
     postcard::from_bytes(&bytes).expect("the encoded delta decodes")
 }
 

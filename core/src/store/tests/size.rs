@@ -143,7 +143,7 @@ fn shared_old_generations_add_little_to_repair() {
     }
     a.set(&key("new"), number(1), None, NOW).expect("unused key");
     let request = b.create_sync_request(None);
-    let bytes = postcard::to_allocvec(&request).expect("encoding to memory does not fail").len();
+    let bytes = postcard::to_vec(&request).expect("encoding to memory does not fail").len();
     let (answer, page) = travel(&answer(&a, &request));
     assert!(bytes < 3_000, "request: {bytes} bytes, response: {answer} bytes");
     assert!(answer < 200, "request: {bytes} bytes, response: {answer} bytes");
@@ -535,7 +535,7 @@ fn idle_writers_add_little_to_brief_digest() {
         [&mut a, &mut b].into_iter().for_each(|store| drop(store.expire(now)));
         let mut again = Store::with_limits(writer("job-8", 2), Limits::default());
         deliver(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
-        let size = |request: &SyncRequest| postcard::to_allocvec(request).expect("it encodes").len();
+        let size = |request: &SyncRequest| postcard::to_vec(request).expect("it encodes").len();
         let brief = b.brief_digest(None);
         let long = b.digest(None);
         std::eprintln!("{names} names: {} bytes, and {} with all of them", size(&brief), size(&long));

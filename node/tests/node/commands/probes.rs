@@ -3,6 +3,7 @@ use super::probe;
 use super::services::becomes;
 use super::{signal, until};
 use crate::checks::Site;
+use crate::trust::tls::provider;
 use data_encoding::BASE64;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 use rustix::process::Signal;
@@ -38,7 +39,8 @@ fn serve_tls(
     version: &'static SupportedProtocolVersion,
 ) -> String {
     let key = PrivateKeyDer::try_from(key.serialize_der()).expect("a valid key");
-    let builder = ServerConfig::builder_with_protocol_versions(&[version]).with_no_client_auth();
+    let builder = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[version]);
+    let builder = builder.expect("a supported version").with_no_client_auth();
     let certified =
         CertifiedKey::new(vec![certificate.clone()], any_supported_type(&key).expect("a supported key"));
     let config = Arc::new(builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified))));

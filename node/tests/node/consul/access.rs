@@ -1,11 +1,11 @@
 use super::{Agent, check_error, column};
 use crate::support::{CLUSTER, node, node_with_default_key};
 use crate::trust::certificates::{Authority, in_days};
+use crate::trust::tls::provider;
 use rumormill_api::Role;
 use rumormill_node::StartError;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::trust::{Key, Keys};
-use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -108,7 +108,7 @@ async fn client_on_another_machine_is_served_over_tls() {
     let files = Authority::new("consul").sign("a", in_days(30));
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(files.ca.as_ref().expect("a CA")).expect("PEM")).expect("a CA");
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = ClientConfig::builder_with_provider(provider());
     let config = config.with_safe_default_protocol_versions().expect("supported versions");
     let connector = TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()));
     let agent = Agent::start(node("a").keys(keys.clone()).certificate(files)).await;

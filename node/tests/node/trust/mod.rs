@@ -2,7 +2,7 @@
 //! the failure has no other cause.
 
 /// TLS helpers that simulate an attacker.
-mod tls;
+pub(crate) mod tls;
 /// Permissions and lifetimes of tokens and login codes.
 mod roles;
 /// Open connections whose token is revoked or expires.

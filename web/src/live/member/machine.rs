@@ -254,7 +254,7 @@ impl Machine {
     }
 
     fn send_report(&mut self, report: &Report) {
-        let bytes = postcard::to_allocvec(report).expect("serialising a report should not fail");
+        let bytes = postcard::to_vec(report).expect("serialising a report should not fail");
         self.actions.push_back(Action::Report(bytes));
     }
 }

@@ -26,7 +26,7 @@ impl Pair {
     }
 
     fn send(&mut self, instruction: Instruction) {
-        let bytes = postcard::to_allocvec(&instruction).unwrap();
+        let bytes = postcard::to_vec(&instruction).unwrap();
         self.tab.handle(MachineInput::Message(bytes), self.now);
         self.settle();
     }

@@ -218,7 +218,7 @@ impl BrowserNode {
 
     fn instruction(&self, instruction: &Instruction) -> bool {
         let Some(worker) = &self.worker else { return false };
-        worker.send(&postcard::to_allocvec(instruction).expect("serialising a command should not fail"));
+        worker.send(&postcard::to_vec(instruction).expect("serialising a command should not fail"));
         true
     }
 }

@@ -28,8 +28,8 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     for node in (first_site..size).filter(|_| has_sites) {
         cluster.install_site(node, Duration::from_secs(1));
     }
-    for leaf in member_count..size {
-        cluster.hosts[leaf].leaf = Some(LeafIdentity { name: node_id(leaf), id: 0 });
+    for (leaf, host) in cluster.hosts.iter_mut().enumerate().take(size).skip(member_count) {
+        host.leaf = Some(LeafIdentity { name: node_id(leaf), id: 0 });
     }
     cluster.start_first(member_count);
     let mut operator = Operator::new(picker, cluster, member_count);

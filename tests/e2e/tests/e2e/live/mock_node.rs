@@ -119,7 +119,6 @@ impl Drop for MockNode {
 
 /// Serves one connection. Disconnects and plain HTTP requests are ignored.
 async fn serve(stream: TcpStream, behaviour: Behaviour, updates_sent: Arc<AtomicU64>) {
-    #[allow(clippy::result_large_err, reason = "the library defines the callback's error type")]
     let choose = |_: &Upgrade, mut response: Response| {
         let protocol = HeaderValue::from_static(OBSERVE_SUBPROTOCOL);
         response.headers_mut().insert("sec-websocket-protocol", protocol);

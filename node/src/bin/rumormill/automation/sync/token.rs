@@ -1,7 +1,6 @@
 //! Warns before the access token of `sync` expires. The process then exits, and no deployment reaches the machine.
 
 use rumormill_agent::tokens::validity_s;
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
@@ -16,8 +15,8 @@ const NOTICE_S_MAX: u64 = 30 * DAY_S;
 const PAUSE_S_MAX: u64 = 3_600;
 
 /// Logs a warning once per day during the period of notice.
-pub(super) async fn warn_before_expiry(token: Option<&str>) -> Infallible {
-    let Some((from_s, until_s)) = token.and_then(validity_s) else { return pending().await };
+pub(super) async fn warn_before_expiry(token: Option<&str>) -> ! {
+    let Some((from_s, until_s)) = token.and_then(validity_s) else { pending::<!>().await };
     let mut warn_at_s = until_s - NOTICE_S_MAX.min(until_s.saturating_sub(from_s) / 4);
     loop {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();

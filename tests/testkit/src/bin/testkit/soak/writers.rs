@@ -97,7 +97,7 @@ async fn write(
     nodes: Arc<Vec<Client>>,
     acknowledged_writes: Arc<AtomicU64>,
 ) {
-    for turn in 0_usize.. {
+    for turn in 0..usize::MAX {
         let mut writer = writer.lock().await;
         let is_durable = writer.is_durable;
         let query = if is_durable { "" } else { "?durable=false" };
