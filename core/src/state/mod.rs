@@ -430,6 +430,13 @@ pub trait State: Sized {
         false
     }
 
+    /// Returns `true` if `theirs` describes only a part of the peer's state. It then compares as a conflict, whatever the peer has.
+    #[doc(hidden)]
+    fn is_partial(theirs: &Self::Digest) -> bool {
+        let _ = theirs;
+        false
+    }
+
     /// Called when a message arrives from a peer.
     ///
     /// `anew` means that all links that previously delivered messages have broken. That also happens when a

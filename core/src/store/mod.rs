@@ -585,6 +585,10 @@ impl State for Store {
         delta.repair_batch.as_ref().is_some_and(|page| self.is_outdated_batch(page))
     }
 
+    fn is_partial(theirs: &SyncRequest) -> bool {
+        !theirs.start_key.is_empty()
+    }
+
     fn join(waiting: &mut Delta, waited: Duration, more: Option<Delta>) {
         waiting.reduce_ttls(waited);
         more.into_iter().for_each(|more| waiting.join(more));

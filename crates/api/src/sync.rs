@@ -88,10 +88,10 @@ impl From<ReplicationStall> for StallView {
     }
 }
 
-/// Formats as, for example, `the writes of n1 have not arrived for 75 s`.
+/// Formats as, for example, `the writes from n1 have not arrived for 75 s`.
 impl fmt::Display for StallView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the writes of {} have not arrived for {} s", self.peer, self.duration_ms / 1_000)?;
+        write!(f, "the writes from {} have not arrived for {} s", self.peer, self.duration_ms / 1_000)?;
         if self.cut_off {
             write!(f, ", and no repair with another peer has completed")?;
         }

@@ -302,7 +302,7 @@ impl<S: State> Engine<S> {
             Comparison::Older => (false, true),
             Comparison::Conflict => (true, true),
         };
-        if older && !self.links.is_browser_client(from) {
+        if older && !S::is_partial(&theirs) && !self.links.is_browser_client(from) {
             self.stall_detector.on_missing_writes(from, Some(&theirs), now);
         }
         if newer {

@@ -131,7 +131,7 @@ impl Agent {
         let reason = self
             .engine
             .replication_stall()
-            .map(|stall| format!("the writes of {} do not arrive; {}", stall.peer, StallView::ADVICE));
+            .map(|stall| format!("the writes from {} do not arrive; {}", stall.peer, StallView::ADVICE));
         if reason.is_some() == std::mem::replace(&mut self.is_replication_stalled, reason.is_some()) {
             return;
         }

@@ -135,6 +135,30 @@ fn slow_progress_is_no_stall() {
 }
 
 #[test]
+#[ignore = "second tier"]
+fn slow_download_of_a_site_is_no_stall_of_its_hubs() {
+    for (hubs, site_writes_at_s) in [(1, 10), (2, 10), (3, 0), (3, 40), (3, u32::MAX), (12, 10)] {
+        let mut sim = hubs_and_spokes(hubs, 1);
+        (0..=hubs).for_each(|node| increment(&mut sim, node));
+        run_for(&mut sim, 60_000);
+        impose(&mut sim, Condition::Uplink { node: hubs, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
+        for number in 0..20 {
+            set(&mut sim, 0, &format!("large/{number}"), "x".repeat(60_000));
+            run_for(&mut sim, 20);
+        }
+        for second in 0..170 {
+            if second == site_writes_at_s {
+                set(&mut sim, hubs, "small", "value".to_owned());
+            }
+            run_for(&mut sim, 1_000);
+            for node in 0..=hubs {
+                assert_eq!(stall(&sim, node), None, "{hubs} hubs, node {node}, after {second} s");
+            }
+        }
+    }
+}
+
+#[test]
 fn writes_that_are_lost_with_their_node_are_no_stall() {
     let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
     impose(&mut sim, Condition::Mtu { node: 4, bytes: 500 });
