@@ -20,6 +20,7 @@ const MACOS: &str = "aarch64-apple-darwin";
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const ARM64: &str = "aarch64-unknown-linux-gnu";
 const ARMV7: &str = "armv7-unknown-linux-gnueabihf";
+const CORTEX_M4: &str = "thumbv7em-none-eabi";
 
 const PROFILE: &str = "platforms";
 
@@ -28,7 +29,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     tools::cross::ensure()?;
     let qemu = tools::cross::board_emulator(project)?;
     isolation::check()?;
-    targets::add(&[MACOS, WINDOWS, ARM64, ARMV7, targets::BARE])?;
+    targets::add(&[MACOS, WINDOWS, ARM64, ARMV7, CORTEX_M4])?;
     let (python_packages, _) = tools::maturin(project)?;
     let zig = python_packages.join("ziglang").join("zig");
 
@@ -90,7 +91,7 @@ fn lint_firmware(project: &Project) -> Result<()> {
 
 fn run_firmware(project: &Project, qemu: &Path) -> Result<()> {
     process::run(firmware_cargo(project).args(["build", "--locked", "--release"]))?;
-    let firmware = firmware_target(project).join(targets::BARE).join("release").join("firmware");
+    let firmware = firmware_target(project).join(CORTEX_M4).join("release").join("firmware");
     // After a processor fault, the firmware loops forever.
     let mut board = Command::new("timeout");
     board.arg("60s").arg(qemu).args([
@@ -119,7 +120,7 @@ fn flash_bytes(firmware: &Path) -> Option<u64> {
 fn firmware_cargo(project: &Project) -> Command {
     let mut command = project.cargo();
     command.current_dir(supporting_file(project, "firmware"));
-    command.env("CARGO_BUILD_TARGET", targets::BARE).env("CARGO_TARGET_DIR", firmware_target(project));
+    command.env("CARGO_BUILD_TARGET", CORTEX_M4).env("CARGO_TARGET_DIR", firmware_target(project));
     command
 }
 

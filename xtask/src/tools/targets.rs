@@ -9,8 +9,8 @@ use std::{path::Path, process::Command};
 pub(crate) const BROWSER: &str = "wasm32-unknown-unknown";
 /// The target of the WebAssembly tests. The test harness needs WASI to print.
 pub(crate) const TESTS: &str = "wasm32-wasip1";
-/// A target without an operating system or 64-bit atomics, used to check `no_std` builds.
-pub(crate) const BARE: &str = "thumbv7em-none-eabi";
+/// A target without an operating system, used to check `no_std` builds.
+pub(crate) const BARE: &str = "x86_64-unknown-none";
 
 /// Installs the targets that `needs` require.
 pub(crate) fn ensure(needs: &[Need]) -> Result<()> {
