@@ -5,14 +5,10 @@
 use crate::{process, project::Project};
 use anyhow::{Context, Result};
 use std::{
-    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::Command,
 };
-
-/// The directories in which cargo keeps the files of each compilation unit. Their names contain the unit's hash.
-const UNIT_DIRECTORIES: [&str; 3] = [".fingerprint", "build", "deps"];
 
 /// Replaces `archive` atomically. Its paths are relative to the target directory.
 pub(crate) fn pack(project: &Project, archive: &Path) -> Result<()> {
@@ -42,7 +38,7 @@ pub(crate) fn pack(project: &Project, archive: &Path) -> Result<()> {
     fs::rename(&partial, archive).with_context(|| format!("failed to write {}", archive.display()))
 }
 
-/// Returns the files and directories of the units that belong to other packages than `own_packages`.
+/// Returns the build directories of all packages except `own_packages`.
 fn third_party_outputs(target: &Path, own_packages: &[&str]) -> Result<Vec<PathBuf>> {
     // A profile's directory is in the target directory, or in the directory of a compilation target.
     let mut profiles = entries(target)?;
@@ -51,27 +47,10 @@ fn third_party_outputs(target: &Path, own_packages: &[&str]) -> Result<Vec<PathB
     }
     let mut outputs = Vec::new();
     for profile in profiles {
-        let mut hashes = BTreeSet::new();
-        for fingerprint in entries(&profile.join(".fingerprint"))? {
-            if let Some((package, hash)) = name_of(&fingerprint).rsplit_once('-')
-                && !own_packages.contains(&package)
-            {
-                hashes.insert(hash.to_owned());
-            }
-        }
-        for directory in UNIT_DIRECTORIES {
-            let mut paths = entries(&profile.join(directory))?;
-            paths.retain(|path| unit_hash(name_of(path)).is_some_and(|hash| hashes.contains(hash)));
-            outputs.extend(paths);
-        }
+        outputs.extend(entries(&profile.join("build"))?);
     }
+    outputs.retain(|package| !own_packages.contains(&name_of(package)));
     Ok(outputs)
-}
-
-/// Returns the hash in a name such as `libserde-0123abcd.rlib`.
-fn unit_hash(name: &str) -> Option<&str> {
-    let stem = name.split('.').next()?;
-    Some(stem.rsplit_once('-')?.1)
 }
 
 fn name_of(path: &Path) -> &str {
@@ -98,20 +77,8 @@ mod tests {
     #[test]
     fn outputs_of_own_packages_are_omitted() {
         let target = std::env::temp_dir().join(format!("rumormill-cache-{}", std::process::id()));
-        let kept = [
-            "debug/.fingerprint/serde-json-aa",
-            "debug/build/serde-json-aa",
-            "debug/deps/libserde_json-aa.rlib",
-            "wasm32-wasip1/debug/.fingerprint/bytes-cc",
-            "wasm32-wasip1/debug/deps/bytes-cc.d",
-        ];
-        let omitted = [
-            "debug/.fingerprint/rumormill-core-bb",
-            "debug/deps/librumormill_core-bb.rlib",
-            // An integration test is named after its file, and not after its package.
-            "debug/deps/bytes-bb",
-            "debug/rumormill",
-        ];
+        let kept = ["debug/build/serde-json", "wasm32-wasip1/debug/build/bytes"];
+        let omitted = ["debug/build/rumormill-core", "debug/rumormill"];
         for path in kept.into_iter().chain(omitted) {
             fs::create_dir_all(target.join(path)).unwrap();
         }

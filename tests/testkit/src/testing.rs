@@ -52,7 +52,7 @@ pub fn target_directory() -> PathBuf {
 
 fn profile_directory() -> PathBuf {
     let test = env::current_exe().expect("the test program has a path");
-    test.ancestors().nth(2).expect("cargo puts tests in target/PROFILE/deps").to_owned()
+    test.ancestors().nth(5).expect("cargo puts tests in target/PROFILE/build/PACKAGE/HASH/out").to_owned()
 }
 
 /// Returns a command that runs the binary with the cluster key in [`home`].

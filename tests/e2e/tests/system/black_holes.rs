@@ -130,12 +130,12 @@ pub(crate) fn replication_that_no_segment_size_repairs_is_reported() {
         stale.run("rumormill status").contains("Replication to web03 is stalled").then_some(())
     });
     for (script, part) in [
-        ("rumormill status", "behind (the writes of"),
+        ("rumormill status", "behind (the writes from"),
         ("cat log", "check the MTU"),
         (complete, "exit status: 22"),
         ("curl -fs localhost:7700/readyz", SUCCESS),
         ("curl -s localhost:7700/metrics | grep '^rumormill_replication_stalled_seconds [1-9]'", SUCCESS),
-        ("rumormill backup", "cannot back up: the writes of"),
+        ("rumormill backup", "cannot back up: the writes from"),
         ("rumormill backup --force", SUCCESS),
     ] {
         let output = stale.run(script);

@@ -62,6 +62,8 @@ pub(crate) fn switched_off_site_rejects_a_version_that_it_missed() {
     assert_eq!(report["is_online"], false);
     assert_eq!(report["revision"], "one");
 
+    // An earlier rejection would halt the deployment for the others.
+    fleet.wait_until_confirmed(&fleet.sites[..LAST], "two");
     fleet.sites[LAST].boot();
     assert_eq!(fleet.wait_for_rejection(&fleet.sites[LAST]).cause, Some(MachineCause::Health));
     fleet.wait_until_confirmed(&fleet.sites[..LAST], "two");
@@ -71,7 +73,8 @@ pub(crate) fn version_that_disables_the_uplink_is_rejected_after_three_attempts(
     let network = Network::new("deploy-uplink");
     let fleet = Fleet::start(&network);
     let site = &fleet.sites[LAST];
-    fleet.deploy("two", Effect::DisconnectsLastSite, "--wait 3", 0);
+    // With a limit, the others would wait for this site whenever it gets its place first.
+    fleet.deploy("two", Effect::DisconnectsLastSite, "--max-failures none --wait 3", 0);
     let expected = ["one", "two", "one", "two", "one", "two", "one"];
     // Each attempt waits 30 seconds for an acknowledgement.
     until_within(10 * LIMIT, "three attempts", || (site.activations().len() >= expected.len()).then_some(()));
