@@ -122,16 +122,6 @@ impl NodeTruth {
         self.periods.iter().any(|period| period.wall_offset_us != 0)
     }
 
-    /// Returns `true` if a read has ever returned the value of `write`.
-    pub(crate) fn has_returned(&self, write: &Write) -> bool {
-        write.value.is_some()
-            && self
-                .reads
-                .iter()
-                .flat_map(|observation| &observation.reads)
-                .any(|read| read.value == write.value)
-    }
-
     fn current_period(&mut self) -> &mut Period {
         self.periods.last_mut().expect("the node has started")
     }

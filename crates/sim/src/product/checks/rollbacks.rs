@@ -207,11 +207,8 @@ impl Cluster {
         if self.truth.nodes.iter().any(NodeTruth::has_had_wrong_clock) {
             return None;
         }
-        // Older releases send no ages, so only the timestamps of delivered values show a delay.
-        let has_age =
-            |write: &Write| !self.has_run_older_release || self.truth.nodes[node].has_returned(write);
         let mut late = self.arrivals_after(node, time, LATE_CERTAINLY);
-        late.find(|write| write.key.as_str().starts_with(prefix) && has_age(write))
+        late.find(|write| write.key.as_str().starts_with(prefix))
     }
 
     /// Returns the writes that were older than `age` at `time`, and reached `node` afterwards.

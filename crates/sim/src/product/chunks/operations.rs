@@ -1,7 +1,7 @@
 //! The requests of the operator, and its record of the bundles that may have lost a write.
 
 use super::losses::stop_and_find_losses;
-use crate::product::cluster::{Cluster, Release, Stop};
+use crate::product::cluster::{Cluster, Stop};
 use crate::product::directory::Directory;
 use crate::product::operator::Counts;
 use crate::product::site::Files;
@@ -48,7 +48,7 @@ impl Operator {
     }
 
     pub(super) fn start(&mut self, node: usize) {
-        self.cluster.start(node, Release::Current);
+        self.cluster.start(node);
         self.cluster.process_mut(node).agent.set_chunk_grace(GRACE);
     }
 

@@ -6,7 +6,7 @@ use crate::machine::Machine;
 use crate::product::support::{address, node_id, shifted};
 use rumormill_agent::checks::{CheckTracker, Outcome};
 use rumormill_agent::commit::{BatchSelector, CommitProgress};
-use rumormill_agent::history::{self, FileRewrite, HistorySettings, RewriteResult};
+use rumormill_agent::history::{FileRewrite, HistorySettings, RewriteResult};
 use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
@@ -39,16 +39,6 @@ impl Default for Options {
             tracks_writes: true,
         }
     }
-}
-
-/// The release whose history a node imitates.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Release {
-    /// Has no history, and ignores its file.
-    V0_1,
-    /// Sends notes without ages, and leaves a file of format 1.
-    V0_2,
-    Current,
 }
 
 /// The way in which a process ends.
@@ -87,7 +77,6 @@ pub(crate) struct Host {
 
 pub(crate) struct Process {
     pub(crate) agent: Agent,
-    pub(crate) release: Release,
     /// The engine's time minus true time.
     pub(super) offset_us: i64,
     pub(super) has_disk: bool,
@@ -145,14 +134,7 @@ impl Host {
         Address::new(&format!("ws://n{node}-{start_number}/gossip")).expect("a valid address")
     }
 
-    pub(super) fn start(
-        &mut self,
-        node: usize,
-        seeds: Vec<Address>,
-        release: Release,
-        options: &Options,
-        now: Instant,
-    ) {
+    pub(super) fn start(&mut self, node: usize, seeds: Vec<Address>, options: &Options, now: Instant) {
         let own_address = self.address(node);
         self.start_count += 1;
         let wall = shifted(now, self.wall_offset_us);
@@ -160,7 +142,8 @@ impl Host {
         let writer =
             Writer { node: node_id(node), generation: Generation(generation.0 << 15 | self.start_count) };
         let store = Store::load(&self.disk.records, writer, options.limits).expect("the store loads");
-        let (recovered, savers) = self.recover(store, release, options.history, wall);
+        let (recovered, savers) =
+            Recovered::open(store, self.disk.files.clone(), options.history, wall).expect("the files open");
         let start_marks = recovered.start_marks.clone();
 
         let has_other_seed = seeds.iter().any(|seed| *seed != own_address);
@@ -194,40 +177,9 @@ impl Host {
         agent.engine_mut(wall).rejoin(contacts, wall);
 
         let offset_us = self.wall_offset_us;
-        self.process = Some(Process {
-            agent,
-            release,
-            offset_us,
-            has_disk,
-            savers,
-            start_marks,
-            tasks: DriverTasks::default(),
-        });
+        self.process =
+            Some(Process { agent, offset_us, has_disk, savers, start_marks, tasks: DriverTasks::default() });
         self.disk.history_saved_until = now;
-    }
-
-    fn recover(
-        &self,
-        store: Store,
-        release: Release,
-        mut settings: HistorySettings,
-        wall: Instant,
-    ) -> (Recovered, Savers) {
-        let files = &self.disk.files;
-        let mut ignored_file = None;
-        if release == Release::V0_1 {
-            settings.bytes_max = 0;
-            ignored_file = files.get(history::FILE);
-        }
-        let (mut recovered, savers) =
-            Recovered::open(store, files.clone(), settings, wall).expect("the files open");
-        if let Some(bytes) = ignored_file {
-            files.insert(history::FILE, bytes);
-        }
-        if release == Release::V0_2 {
-            recovered.imitate_0_2();
-        }
-        (recovered, savers)
     }
 
     /// Ends the process, and returns its links.
@@ -246,9 +198,6 @@ impl Host {
         if stop == Stop::Wipe || !process.has_disk {
             self.disk = Disk::default();
             self.wipe_count += 1;
-        } else if process.release == Release::V0_2 {
-            self.disk.files.insert(history::FILE, process.agent.history_file_of_0_2().expect("a history"));
-            self.disk.history_saved_until = Instant::ZERO;
         }
         process.tasks.links.into_values().collect()
     }

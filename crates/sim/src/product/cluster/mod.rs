@@ -14,6 +14,6 @@ mod sites;
 mod requests;
 
 pub(crate) use disk::{Disk, DiskFault};
-pub(super) use host::{Options, Release, Stop};
+pub(super) use host::{Options, Stop};
 pub(crate) use restore::{RestoreRun, parse_backup};
 pub(super) use state::{Cluster, TICK};

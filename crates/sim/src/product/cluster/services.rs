@@ -1,6 +1,6 @@
 //! Runs the modelled service of each machine: its registration, its health check, and the requests of its consumer.
 
-use super::host::{Release, RunningCheck, Stop};
+use super::host::{RunningCheck, Stop};
 use super::state::Cluster;
 use crate::machine::{Consumer, Machine, MachineContext, MachineEvent, Timer};
 use crate::product::rollout_observer::running_members;
@@ -150,7 +150,7 @@ impl Cluster {
                 Some(_) => self.stop(node, Stop::Kill),
                 None => {}
             },
-            Timer::Restart => self.start(node, Release::Current),
+            Timer::Restart => self.start(node),
             Timer::Decision | Timer::Deadline => unreachable!("the agent schedules its own decisions"),
         }
     }

@@ -1,6 +1,6 @@
 //! Drives the `sync` process of each machine, and the health check of its service.
 
-use super::host::{Release, Stop};
+use super::host::Stop;
 use super::state::Cluster;
 use crate::product::site::{Flaw, Site};
 use crate::product::support::{BUNDLE, SITE, key};
@@ -58,7 +58,7 @@ impl Cluster {
         site.load(now);
         site.restart_at = now;
         site.check_at = now;
-        self.start(node, Release::Current);
+        self.start(node);
     }
 
     pub(super) fn advance_site(&mut self, node: usize) {

@@ -1,7 +1,7 @@
 //! The state of a cluster, and the faults that a test can inject.
 
 use super::disk::{Disk, DiskFault};
-use super::host::{Host, Options, Process, Release, Stop};
+use super::host::{Host, Options, Process, Stop};
 use super::session::SimSession;
 use super::uplinks::Uplinks;
 use crate::latency::Latency;
@@ -51,7 +51,6 @@ pub(crate) struct Cluster {
     pub(crate) hub_count: usize,
     pub(crate) uplinks: Uplinks,
     pub(crate) leaf_observer: LeafObserver,
-    pub(crate) has_run_older_release: bool,
     /// Whether any node has been held back.
     pub(crate) has_held_node: bool,
     /// Whether the machines form more than one cluster. Otherwise no node may ever refuse another.
@@ -81,7 +80,6 @@ impl Cluster {
             },
             truth: Truth::new(size, keys.iter().map(|name| key(name)).collect()),
             observer: RolloutObserver::new(options.command_duration),
-            has_run_older_release: false,
             has_held_node: false,
             has_several_clusters: false,
             is_dns_down: false,
@@ -100,13 +98,13 @@ impl Cluster {
     /// Starts the first `count` nodes, and waits until they are synced.
     pub(crate) fn start_first(&mut self, count: usize) {
         for node in 0..count {
-            self.start(node, Release::Current);
+            self.start(node);
         }
         self.run(Duration::from_secs(3));
     }
 
     /// Starts a node, whose seeds are the running nodes. An outbound-only node knows all hubs, and so do the members of a cluster with leaves.
-    pub(crate) fn start(&mut self, node: usize, release: Release) {
+    pub(crate) fn start(&mut self, node: usize) {
         let is_leaf = self.hosts[node].leaf.is_some();
         let members = (0..self.hosts.len()).filter(|other| !is_leaf && self.hosts[*other].leaf.is_none());
         let diallable = members.filter(|other| !self.hosts[*other].is_outbound_only);
@@ -116,21 +114,20 @@ impl Cluster {
         if let Some(site) = self.sites.get(&node) {
             seeds.retain(|seed| !site.uplink_peers.contains(seed));
         }
-        self.start_with_seeds(node, &seeds, release);
+        self.start_with_seeds(node, &seeds);
     }
 
     /// Starts a node with these seeds, unless it is a pod.
-    pub(crate) fn start_with_seeds(&mut self, node: usize, seeds: &[usize], release: Release) {
-        self.log(node, format_args!("starts as {release:?}, with the seeds {seeds:?}"));
+    pub(crate) fn start_with_seeds(&mut self, node: usize, seeds: &[usize]) {
+        self.log(node, format_args!("starts with the seeds {seeds:?}"));
         self.now = self.now + Duration::from_millis(1);
-        self.has_run_older_release |= release != Release::Current;
         let is_leaf = self.hosts[node].leaf.is_some();
         let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
         let seeds = match &discovery {
             Some(discovery) => discovery.name.seeds().to_vec(),
             None => seeds.iter().copied().map(address).collect(),
         };
-        self.hosts[node].start(node, seeds, release, &self.options, self.now);
+        self.hosts[node].start(node, seeds, &self.options, self.now);
         let hub_count = self.hub_count;
         let started_at = self.engine_time(node);
         let agent = &mut self.process_mut(node).agent;

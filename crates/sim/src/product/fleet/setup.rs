@@ -1,6 +1,6 @@
 //! Starts a fleet whose machines have a good bundle, and deploys to it.
 
-use crate::product::cluster::{Cluster, Options, Release};
+use crate::product::cluster::{Cluster, Options};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, SITE, key, node_id};
 use rumormill_agent::leaf_hub::LeafIdentity;
@@ -54,7 +54,7 @@ pub(crate) fn start_fleet(layout: &Layout, seed: u64) -> Cluster {
         if cluster.hosts[node].leaf.is_some() {
             add_leaf(&mut cluster, node, 1);
         }
-        cluster.start(node, Release::Current);
+        cluster.start(node);
     }
     cluster.run(Duration::from_secs(10));
     start_deployment(&mut cluster, "first", &Files::default(), DeployRequest::default());

@@ -1,6 +1,6 @@
 //! The requests of the operator, and its record of removals.
 
-use crate::product::cluster::{Cluster, Disk, Release, RestoreRun, Stop};
+use crate::product::cluster::{Cluster, Disk, RestoreRun, Stop};
 use crate::product::leaf_observer::live_values;
 use crate::product::operator::Counts;
 use crate::product::site::{Files, Flaw};
@@ -109,7 +109,7 @@ impl Operator {
         self.cluster.replace_disk(leaf, Disk::default());
         self.cluster.leaf_observer.forget(leaf);
         self.cluster.hosts[leaf].leaf = Some(identity);
-        self.cluster.start(leaf, Release::Current);
+        self.cluster.start(leaf);
     }
 
     pub(super) fn change_grant(&mut self, node: usize, leaf: usize) {

@@ -1,7 +1,7 @@
 //! The phases of a run: random actions, healing, and the checks of the healed cluster.
 
 use super::operations::Operator;
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::operator::Outcome;
 use crate::product::support::node_id;
 use crate::swarm::picker::Picker;
@@ -61,7 +61,7 @@ impl Operator {
         let member = self.picker.between(0, self.members.end as u64 - 1) as usize;
         let leaf = self.picker.between(self.leaves.start as u64, self.leaves.end as u64 - 1) as usize;
         if !self.cluster.is_running(any) {
-            return self.cluster.start(any, Release::Current);
+            return self.cluster.start(any);
         }
         match self.picker.between(0, 99) {
             0..16 => self.partition(),
@@ -117,7 +117,7 @@ impl Operator {
         for node in 0..self.cluster.hosts.len() {
             self.cluster.set_clock(node, 0);
             if !self.cluster.is_running(node) {
-                self.cluster.start(node, Release::Current);
+                self.cluster.start(node);
             }
         }
         self.converge_members();

@@ -2,7 +2,7 @@
 
 use super::state::{Fault, KEYS, Operator, Revocation};
 use crate::product::checks::Verdict;
-use crate::product::cluster::{Release, RestoreRun, TICK};
+use crate::product::cluster::{RestoreRun, TICK};
 use crate::product::support::{CONFIG, SHOP, dry_run, key, node_id, text};
 use rumormill_agent::history::HistoryError;
 use rumormill_agent::request::DecideHeld;
@@ -190,8 +190,7 @@ impl Operator {
     }
 
     fn can_plan(&self, node: usize) -> bool {
-        let process = self.cluster.process(node);
-        process.release == Release::Current && process.is_synced() && self.cluster.accepts_requests(node)
+        self.cluster.process(node).is_synced() && self.cluster.accepts_requests(node)
     }
 
     fn plan_random_rollback(&mut self, node: usize) -> Option<(PrefixRollback, RollbackView)> {

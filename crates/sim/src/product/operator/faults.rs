@@ -2,7 +2,7 @@
 
 use super::state::{FAULTS, Fault, Operator};
 use crate::latency::Latency;
-use crate::product::cluster::{Release, Stop};
+use crate::product::cluster::Stop;
 use crate::product::support::{key, text};
 use rumormill_core::Duration;
 
@@ -11,11 +11,10 @@ const CLOCK_OFFSETS_MS: [i64; 8] = [0, 0, 300, -300, 4_000, -4_000, -60_000, 3_6
 
 impl Operator {
     pub(super) fn start_node(&mut self, node: usize) {
-        match self.picker.between(0, 3) {
-            0 if self.has(Fault::WrongClock) => self.inject(Fault::WrongClock, node),
-            1 if self.has(Fault::Upgrade) => self.cluster.start(node, Release::V0_1),
-            2 if self.has(Fault::Upgrade) => self.cluster.start(node, Release::V0_2),
-            _ => self.cluster.start(node, Release::Current),
+        if self.picker.between(0, 3) == 0 && self.has(Fault::WrongClock) {
+            self.inject(Fault::WrongClock, node);
+        } else {
+            self.cluster.start(node);
         }
     }
 
@@ -51,7 +50,7 @@ impl Operator {
                 cluster.stop(node, Stop::PowerFailure { kept_percent: picker.pick(&[0, 50, 90, 98, 100]) })
             }
             Fault::Join => cluster.stop(node, picker.pick(&[Stop::Wipe, Stop::Shutdown, Stop::Shutdown])),
-            Fault::Upgrade => cluster.stop(node, Stop::Shutdown),
+            Fault::Restart => cluster.stop(node, Stop::Shutdown),
             Fault::WrongClock => cluster.set_clock(node, picker.pick(&CLOCK_OFFSETS_MS) * 1_000),
             Fault::TombstoneCollection | Fault::Eviction | Fault::Retention => {
                 for number in 0..8 {

@@ -1,7 +1,7 @@
 //! Draws the requests that change instances and checks. Each method returns `true` if its request has succeeded.
 
 use super::state::{Fault, Operator};
-use crate::product::cluster::{Release, Stop};
+use crate::product::cluster::Stop;
 use crate::product::support::SHOP;
 use rumormill_agent::request::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, Request, SetHealth,
@@ -144,7 +144,7 @@ impl Operator {
         );
         if durability == Durability::Disk && self.has(Fault::Kill) && self.picker.chance(20) {
             self.cluster.stop(node, Stop::Kill);
-            self.cluster.start(node, Release::Current);
+            self.cluster.start(node);
             assert!(has_effect(self.cluster.agent(node).registry()), "n{node} lost {request:?} in a crash");
         }
         true

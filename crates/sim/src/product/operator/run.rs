@@ -1,7 +1,7 @@
 //! The phases of a run: random actions, healing, and the checks of the healed cluster.
 
 use super::state::{Counts, Fault, Operator};
-use crate::product::cluster::{Release, Stop};
+use crate::product::cluster::Stop;
 use crate::product::support::{CONFIG, SHOP, key};
 use crate::scenario::Symptom;
 use rumormill_agent::request::StartRollout;
@@ -64,7 +64,7 @@ impl Operator {
         }
     }
 
-    /// Ends all faults, and runs the current release on all machines.
+    /// Ends all faults, and starts all nodes.
     fn heal(&mut self) {
         let cluster = &mut self.cluster;
         cluster.log(0, format_args!("is healed with all others"));
@@ -83,31 +83,26 @@ impl Operator {
             if cluster.hosts[node].wall_offset_us != 0 {
                 cluster.set_clock(node, 0);
             }
-            if cluster.is_running(node) && cluster.process(node).release != Release::Current {
-                cluster.stop(node, Stop::Shutdown);
-            }
             if !cluster.is_running(node) {
-                cluster.start(node, Release::Current);
+                cluster.start(node);
             }
             cluster.set_consumer_running(node, true);
         }
         cluster.run(QUIET_TIME);
         for node in 0..cluster.hosts.len() {
             if !cluster.is_running(node) {
-                cluster.start(node, Release::Current);
+                cluster.start(node);
             }
         }
     }
 
     fn check_healed(&mut self) {
-        // Without a note from its writer, only the timestamp shows that a write preceded a purge.
-        let are_purges_exact = !(self.has(Fault::Upgrade) && self.has(Fault::WrongClock));
         assert!(self.may_hold_nodes || !self.cluster.has_held_node, "an ordinary run has held a node back");
         self.cluster.run_until_all_pass(|cluster, node| {
             cluster.abort_deployments();
             cluster.merge_held_nodes();
             cluster.check_healed(node)?;
-            if are_purges_exact && cluster.process(node).is_synced() {
+            if cluster.process(node).is_synced() {
                 cluster.check_purges(node)?;
             }
             for revocation in &self.revocations {

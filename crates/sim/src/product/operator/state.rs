@@ -26,7 +26,8 @@ pub(super) enum Fault {
     Join,
     /// Some nodes are outbound-only.
     Hubs,
-    Upgrade,
+    /// Nodes shut down, and keep their data directories.
+    Restart,
     WrongClock,
     TombstoneCollection,
     Eviction,
@@ -45,7 +46,7 @@ pub(super) const FAULTS: [Fault; 15] = [
     Fault::PowerFailure,
     Fault::Join,
     Fault::Hubs,
-    Fault::Upgrade,
+    Fault::Restart,
     Fault::WrongClock,
     Fault::TombstoneCollection,
     Fault::Eviction,

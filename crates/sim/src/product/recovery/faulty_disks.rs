@@ -2,7 +2,7 @@
 //! a node back.
 
 use super::run::Run;
-use crate::product::cluster::{Disk, DiskFault, Release, Stop};
+use crate::product::cluster::{Disk, DiskFault, Stop};
 use crate::product::support::{key, text};
 use rumormill_agent::backup::Backup;
 use rumormill_agent::write::ValidatedChange;
@@ -43,7 +43,7 @@ impl Run {
         for _ in 0..ACTIONS {
             let node = self.picker.pick(&nodes);
             if !self.cluster.is_running(node) {
-                self.cluster.start(node, Release::Current);
+                self.cluster.start(node);
             } else if self.cluster.accepts_requests(node) {
                 self.act_on_faulty_disk(node, &first_key, &mut records);
             }

@@ -2,7 +2,7 @@
 //! ever refuses another.
 
 use super::run::Run;
-use crate::product::cluster::{Release, Stop};
+use crate::product::cluster::Stop;
 
 const ACTIONS: usize = 40;
 
@@ -63,7 +63,7 @@ impl Run {
             Seeds::Chain => vec![node - 1],
         };
         seeds.retain(|seed| !self.cluster.hosts[*seed].is_outbound_only);
-        self.cluster.start_with_seeds(node, &seeds, Release::Current);
+        self.cluster.start_with_seeds(node, &seeds);
         if self.picker.chance(50) {
             self.write_at_any_time(node);
         }

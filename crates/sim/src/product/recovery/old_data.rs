@@ -2,7 +2,7 @@
 
 use super::rebuild::{OLD, Rebuilt};
 use super::run::{COUNTER, Contents, Run, contents_of};
-use crate::product::cluster::{Cluster, Release, parse_backup};
+use crate::product::cluster::{Cluster, parse_backup};
 use crate::product::support::{key, node_id};
 use rumormill_agent::request::{DecideError, DecideHeld};
 use rumormill_agent::tokens::TokenId;
@@ -110,7 +110,7 @@ impl Run {
                 has_decided = true;
             }
             match self.picker.between(0, 9) {
-                _ if !self.cluster.is_running(node) => self.cluster.start(node, Release::Current),
+                _ if !self.cluster.is_running(node) => self.cluster.start(node),
                 0 if !self.cluster.hosts[node].is_diskless => {
                     let stop = self.draw_stop();
                     self.cluster.stop(node, stop);

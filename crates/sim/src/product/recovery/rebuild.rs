@@ -2,7 +2,7 @@
 //! about the machines that return with old data.
 
 use super::run::{COUNTER, Contents, Run, contents_of};
-use crate::product::cluster::{Disk, Release, Stop};
+use crate::product::cluster::{Disk, Stop};
 use crate::product::support::{key, text};
 use rumormill_agent::backup::Backup;
 use rumormill_agent::write::ValidatedChange;
@@ -111,7 +111,7 @@ impl Run {
     /// Follows the manual. Applications may write before the restore, and a founder may miss it.
     fn restore_cluster(&mut self, backup: &Backup, rebuilt: &mut Rebuilt) {
         for node in &rebuilt.founders {
-            self.cluster.start(*node, Release::Current);
+            self.cluster.start(*node);
         }
         for node in &rebuilt.founders {
             self.cluster.await_first_start(*node);
@@ -161,12 +161,12 @@ impl Run {
     /// rebuilt cluster has never met, would begin a cluster of its own.
     fn start_after_restore(&mut self, node: usize) {
         if node == 0 || self.cluster.is_running(0) || self.cluster.hosts[node].is_outbound_only {
-            return self.cluster.start(node, Release::Current);
+            return self.cluster.start(node);
         }
         let mut seeds = self.cluster.running();
         seeds.retain(|seed| !self.cluster.hosts[*seed].is_outbound_only);
         seeds.push(0);
-        self.cluster.start_with_seeds(node, &seeds, Release::Current);
+        self.cluster.start_with_seeds(node, &seeds);
     }
 
     fn act_after_restore(&mut self, node: usize, rebuilt: &mut Rebuilt) {

@@ -1,7 +1,7 @@
 //! A rolling update of pods without volumes keeps all keys, even if DNS or the network fails meanwhile.
 
 use super::run::Run;
-use crate::product::cluster::{Release, Stop};
+use crate::product::cluster::Stop;
 use rumormill_agent::request::Leave;
 use rumormill_core::{Duration, Instant};
 
@@ -18,7 +18,7 @@ impl Run {
         let pods = self.nodes();
         for pod in &pods {
             self.cluster.hosts[*pod].is_pod = true;
-            self.cluster.start(*pod, Release::Current);
+            self.cluster.start(*pod);
             self.pause();
         }
         self.converge();
@@ -38,7 +38,7 @@ impl Run {
             self.remove_pod(*pod);
             self.continue_outage(outage);
             self.pause();
-            self.cluster.start(*pod, Release::Current);
+            self.cluster.start(*pod);
             while self.cluster.agent(*pod).check_ready().is_err() {
                 self.cluster.run(Duration::from_millis(self.picker.between(100, 10_000)));
                 if self.picker.chance(10) {
@@ -50,7 +50,7 @@ impl Run {
                 if empty + 1 < pods.len() && self.picker.chance(10) {
                     self.cluster.stop(other, Stop::Wipe);
                     self.continue_outage(outage);
-                    self.cluster.start(other, Release::Current);
+                    self.cluster.start(other);
                     self.count("evicted pod");
                 }
             }

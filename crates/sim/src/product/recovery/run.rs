@@ -1,6 +1,6 @@
 //! The state of a run, and the actions that all operations share.
 
-use crate::product::cluster::{Cluster, Options, Release, RestoreRun, Stop};
+use crate::product::cluster::{Cluster, Options, RestoreRun, Stop};
 use crate::product::operator::{Counts, Outcome};
 use crate::product::support::{key, text};
 use crate::swarm::picker::Picker;
@@ -134,7 +134,7 @@ impl Run {
         for node in nodes {
             self.cluster.set_disk_fault(*node, None);
             if !self.cluster.is_running(*node) {
-                self.cluster.start(*node, Release::Current);
+                self.cluster.start(*node);
             }
         }
     }

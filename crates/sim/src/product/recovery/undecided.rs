@@ -1,7 +1,7 @@
 //! A hold causes no outage and loses no data while it is undecided, whichever side has the current data.
 
 use super::run::Run;
-use crate::product::cluster::{Release, RestoreRun, Stop, parse_backup};
+use crate::product::cluster::{RestoreRun, Stop, parse_backup};
 use crate::product::support::{key, node_id};
 use rumormill_agent::NotComplete;
 use rumormill_agent::backup::Backup;
@@ -161,7 +161,7 @@ impl Run {
         }
         for leaf in &leaves {
             self.grant(*leaf, Some(1));
-            self.cluster.start(*leaf, Release::Current);
+            self.cluster.start(*leaf);
         }
         let name = self.create(0, SHOP);
         self.await_key(&self.cluster.running(), &name);
@@ -186,7 +186,7 @@ impl Run {
     }
 
     fn start_and_await(&mut self, node: usize) {
-        self.cluster.start(node, Release::Current);
+        self.cluster.start(node);
         self.cluster.await_first_start(node);
     }
 

@@ -1,6 +1,6 @@
 //! D7: the number of machines that a bad bundle reaches does not grow with the fleet. Also the time that a good one takes.
 
-use crate::product::cluster::{Cluster, Release, Stop};
+use crate::product::cluster::{Cluster, Stop};
 use crate::product::fleet::{Kind, Layout, confirmed_count, start_deployment, start_fleet};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key};
@@ -287,7 +287,7 @@ fn rollback_keeps_the_limit_for_the_machines_that_have_not_passed_the_version() 
         assert_eq!(first_site.linked().expect("it has files").bundle.fields.revision, "second", "{kind:?}");
         run_until_confirmed(&mut cluster, 1, 60);
         for node in &late {
-            cluster.start(*node, Release::Current);
+            cluster.start(*node);
         }
         cluster.run(Duration::from_secs(300));
         assert!(view(&cluster).halt.is_some(), "{kind:?}");

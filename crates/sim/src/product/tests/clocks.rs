@@ -1,6 +1,6 @@
 //! Restarts with values that have a TTL, and with wrong clocks.
 
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::support::{dry_run, key, node_id, text};
 use rumormill_agent::request::RollBackPrefix;
 use rumormill_agent::write::ValidatedChange;
@@ -22,7 +22,7 @@ fn value_that_a_fast_clock_expired_returns_although_all_nodes_have_restarted() {
     cluster.isolate(&[1]);
     cluster.set_clock(1, 3_600_000_000);
     cluster.start_first(1);
-    cluster.start(1, Release::Current);
+    cluster.start(1);
     cluster.run(Duration::from_secs(15));
     assert_eq!(cluster.store(1).register(&lease), None);
 
@@ -48,8 +48,8 @@ fn site_that_restarts_after_a_clock_correction_returns_on_the_other_site() {
     cluster.stop(2, Stop::Shutdown);
     cluster.set_clock(2, 0);
     cluster.isolate(&[1]);
-    cluster.start(0, Release::Current);
-    cluster.start(2, Release::Current);
+    cluster.start(0);
+    cluster.start(2);
     cluster.run(Duration::from_secs(1));
     cluster.isolate(&[]);
     cluster.run(Duration::from_secs(90));
@@ -74,7 +74,7 @@ fn confirmation_of_a_ttl_after_a_restart_does_not_prevent_a_rollback() {
     cluster.run(Duration::from_secs(10));
     cluster.stop(0, Stop::Shutdown);
     cluster.run(Duration::from_secs(2));
-    cluster.start(0, Release::Current);
+    cluster.start(0);
     cluster.run(Duration::from_secs(5));
     let response = cluster.request(0, RollBackPrefix { request }).expect("the node is running");
     assert_eq!(response.map(|plan| plan.changes), Ok(Vec::new()));

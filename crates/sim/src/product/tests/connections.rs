@@ -1,6 +1,6 @@
 //! The test of a new connection, with which a trial ends.
 
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::fleet::start_deployment;
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key};
@@ -53,7 +53,7 @@ fn five_outages_of_the_only_hub_reject_no_good_bundle() {
         cluster.stop(0, Stop::Kill);
         wait_for_files(&mut cluster, "one");
         cluster.run(Duration::from_secs(20));
-        cluster.start(0, Release::Current);
+        cluster.start(0);
         wait_for_files(&mut cluster, "two");
     }
     cluster.run(Duration::from_secs(20));

@@ -1,6 +1,6 @@
 //! The changes that a node suggests as the cause of a failure.
 
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::support::{CONFIG, SHOP, key, text};
 use crate::scenario::{Defect, Symptom};
 use rumormill_agent::request::{Leave, Publish, SetHealth, StartRollout};
@@ -72,7 +72,7 @@ fn instance_that_returns_unhealthy_from_a_crash_has_no_candidate() {
     set(&mut cluster, "db/url", "first");
     cluster.stop(1, Stop::Kill);
     cluster.run(Duration::from_secs(20));
-    cluster.start(1, Release::Current);
+    cluster.start(1);
     fail_db(&mut cluster);
     check(&mut cluster, "db", &[]);
 }

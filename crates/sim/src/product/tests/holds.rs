@@ -1,6 +1,6 @@
 //! The list of held nodes, after a held node has restarted.
 
-use crate::product::cluster::{Cluster, Options, Release, RestoreRun, Stop};
+use crate::product::cluster::{Cluster, Options, RestoreRun, Stop};
 use crate::product::recovery;
 use crate::product::support::{key, text};
 use rumormill_core::Duration;
@@ -25,12 +25,12 @@ fn hold_of_a_wiped_node_ends_although_the_restored_side_has_a_fast_clock() {
     cluster.set_clock(0, 45_000_000);
     cluster.start_first(1);
     cluster.restore(0, &backup, RestoreRun::default()).expect("the node is ready");
-    cluster.start(1, Release::Current);
+    cluster.start(1);
     cluster.run(Duration::from_secs(10));
     assert_eq!(cluster.agent(0).held_view().nodes.len(), 1);
 
     cluster.stop(1, Stop::Wipe);
-    cluster.start(1, Release::Current);
+    cluster.start(1);
     cluster.run(Duration::from_secs(5));
     assert_eq!(cluster.agent(0).held_view().nodes, []);
 }

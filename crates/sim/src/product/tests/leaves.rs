@@ -1,6 +1,6 @@
 //! Requests and leaves that meet a member which is behind.
 
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::fleet::{add_leaf, start_deployment};
 use crate::product::leaf_observer::live_values;
 use crate::product::site::{Files, Flaw};
@@ -28,7 +28,7 @@ fn fleet() -> Cluster {
     cluster.start_first(HUBS);
     for leaf in LEAVES {
         add_leaf(&mut cluster, leaf, 5);
-        cluster.start(leaf, Release::Current);
+        cluster.start(leaf);
     }
     cluster.run(Duration::from_secs(10));
     cluster

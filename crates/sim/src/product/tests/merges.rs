@@ -1,6 +1,6 @@
 //! Two clusters that both have data refuse each other until an operator merges them. The parts of one cluster never do.
 
-use crate::product::cluster::{Cluster, Options, Release, RestoreRun, Stop};
+use crate::product::cluster::{Cluster, Options, RestoreRun, Stop};
 use crate::product::support::{address, key, node_id, text};
 use rumormill_agent::request::AcceptDataLoss;
 use rumormill_core::{Duration, Engine, EngineConfig};
@@ -10,7 +10,7 @@ fn machines(count: usize, seed: u64) -> Cluster {
 }
 
 fn start(cluster: &mut Cluster, node: usize, seeds: &[usize]) {
-    cluster.start_with_seeds(node, seeds, Release::Current);
+    cluster.start_with_seeds(node, seeds);
 }
 
 fn restart(cluster: &mut Cluster, node: usize, stop: Stop, seeds: &[usize]) {

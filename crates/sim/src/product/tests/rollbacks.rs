@@ -1,6 +1,6 @@
 //! Rollbacks and purges after fixed sequences of faults.
 
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::support::{dry_run, key, text};
 use rumormill_agent::history::HistoryError;
 use rumormill_agent::write::ValidatedChange;
@@ -130,7 +130,7 @@ fn key_that_was_deleted_before_a_join_is_deleted_again() {
     let mut cluster = cluster(1);
     cluster.set(0, "old");
     cluster.delete(0);
-    cluster.start(1, Release::Current);
+    cluster.start(1);
     cluster.wait(3);
     let to_us = cluster.wall_us(1);
     cluster.set(1, "bad");
@@ -242,7 +242,7 @@ fn purge_covers_a_write_from_a_fast_clock_whose_record_was_lost() {
     cluster.set_clock(0, HOUR_US);
     cluster.set(0, "secret");
     cluster.stop(0, Stop::PowerFailure { kept_percent: 0 });
-    cluster.start(0, Release::Current);
+    cluster.start(0);
     assert_eq!(cluster.versions(0, &key(KEY))[0].token, None, "the node has no record of the write");
     cluster.purge(1, KEY);
     cluster.heal();
@@ -286,7 +286,7 @@ fn value_whose_ttl_was_confirmed_after_a_restart_is_skipped() {
     cluster.wait(1);
     cluster.stop(0, Stop::Shutdown);
     cluster.set_clock(0, HOUR_US);
-    cluster.start(0, Release::Current);
+    cluster.start(0);
     cluster.wait(10);
     assert_eq!(cluster.store(0).register(&key(KEY)), Some(&text("lease")), "the peer has confirmed the TTL");
     let to_us = cluster.wall_us(0);
