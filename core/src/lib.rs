@@ -156,7 +156,6 @@ pub mod transport;
 mod sync;
 pub mod engine;
 pub mod merge;
-mod compat;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
 pub use base::hash::StateHash;
@@ -165,7 +164,7 @@ pub use base::id::{self, Address, Generation, Incarnation, LinkId, NodeId, Write
 pub use base::service_name;
 pub use base::time::{self, Duration, Instant};
 pub use base::{hash, ordered};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use base::{record, rng, sort};
 pub use engine::event::{self, Event, TraceEvent, TraceRecord};
 pub use engine::{Engine, ForgetError, Input, LeaveError, Output};

@@ -48,8 +48,7 @@
 //! Methods such as [`NodeHandle::set_for`] take a [`std::time::Duration`]. [`Tuning`] and [`Service`] use the engine's type,
 //! [`EngineDuration`], which this crate also exports as `Duration`.
 //!
-//! Items that this documentation omits exist for the `rumormill` binary and its tests. They keep working in
-//! later versions unless they are marked as internal, but new programs should not use them.
+//! Items that this documentation omits exist for the `rumormill` binary and its tests, and can change in any version.
 
 #![forbid(unsafe_code)]
 
@@ -76,7 +75,7 @@ pub mod testing;
 pub mod consul;
 #[cfg(feature = "dns")]
 pub mod dns;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod http;
 pub mod client;
 pub mod trust;
@@ -84,7 +83,7 @@ pub mod trust;
 pub mod leaf_uplink;
 #[doc(hidden)]
 pub mod text;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod suggest;
 mod read;
 mod runtime;
@@ -93,18 +92,17 @@ mod observability;
 mod clock;
 mod os;
 mod tools;
-mod compat;
 
-// Released programs import these modules from the crate root.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use net::{address, faults, link, resolver};
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use os::{atomic_file as draft, rlimit};
+// The binary and the tests use these modules.
+#[doc(hidden)]
+pub use net::address;
+#[doc(hidden)]
+pub use os::{atomic_file, rlimit};
 #[doc(hidden)]
 pub use rumormill_agent::prefix;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use runtime::{disk, events};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
+pub use runtime::events;
+#[doc(hidden)]
 pub use tools::{maelstrom, manual};
 
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
@@ -116,7 +114,7 @@ pub use handle::{
 pub use http::{HostName, InvalidOrigin, Origin};
 pub use net::address::{InvalidAddress, OutOfReach, join_address};
 pub use net::connector::{Connector, InvalidCaFile};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use net::faults::Faults;
 pub use net::proxy::{InvalidProxy, Proxy};
 pub use rate_limit::{RateLimit, RateLimitError};

@@ -277,7 +277,7 @@ fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
 
 /// Compares the public API of the libraries in `copy` with that of the release in `source`.
 fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
-    let program = tools::semver_checks(project)?;
+    let program = tools::api_checker(project)?;
     let baseline = api_baseline(source)?;
     // By default, cargo-semver-checks compiles all dependencies again for each library and version, so give
     // it one shared target directory. All versions of a library then write their rustdoc JSON to the same
@@ -295,8 +295,7 @@ fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
         tool.args(["--package", &format!("rumormill-{library}")]);
         // Use the default features. With all features, the node would need a built dashboard.
         tool.args(["--default-features", "--baseline-root"]).arg(&baseline);
-        // The tool ignores items that are hidden from the documentation, and this flag reveals them.
-        tool.env("RUSTDOCFLAGS", "--cfg semver_checks").env("CARGO_TARGET_DIR", &target);
+        tool.env("CARGO_TARGET_DIR", &target);
         let output = tool.stderr(Stdio::inherit()).output().context("failed to start cargo-semver-checks")?;
         let report = String::from_utf8(output.stdout)?;
         print!("{report}");

@@ -4,9 +4,9 @@
 
 // `Broadcast` holds the state of `ranges`, `tree` and `plumtree`, and `router` selects the targets. The engine sends the messages.
 
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod overlay;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod plumtree;
 pub(crate) mod ranges;
 pub(crate) mod recent;
@@ -15,7 +15,7 @@ pub(crate) mod throttle;
 pub mod tree;
 mod zones;
 
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use ranges::{sender, senders};
 
 use crate::config::{EngineConfig, Strategy, Tuning};
@@ -33,7 +33,7 @@ use zones::Zones;
 /// Maximum number of writes that are announced to one peer or queued for it. Beyond this limit, the node
 /// falls back to anti-entropy repair.
 #[doc(alias = "pending updates limit")]
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub const NEWS_MAX: usize = 1_024;
 
 /// The broadcast state of a node.

@@ -6,7 +6,7 @@ use crate::membership::metadata::{InvalidMetadata, Service};
 use crate::state::State;
 use crate::time::Instant;
 
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 impl<S: State> Engine<S> {
     /// Like [`next_notice`](Self::next_notice), but leaves acknowledgements to [`poll_ack`](Self::poll_ack).
     pub fn poll_notice(&mut self) -> Option<Notice> {

@@ -72,7 +72,7 @@ impl Watchdog {
 
 impl<S: State> Engine<S> {
     /// Returns the next deadline and its cause, or `None` if the engine has stopped.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn due(&self) -> Option<(Instant, Due)> {
         if self.must_flush_outboxes && self.lifecycle != Lifecycle::Stopped {
             Some((self.now, Due::Output))

@@ -223,10 +223,6 @@ pub enum DropReason {
     Dropped,
 }
 
-// A name that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use DropReason as Fate;
-
 /// One line of a trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceRecord {

@@ -34,7 +34,7 @@ pub struct PendingProbe<'a> {
     pub helpers: u8,
 }
 
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 impl<S: State> Engine<S> {
     /// Returns the suspected members, sorted by name.
     pub fn suspects(&self) -> impl Iterator<Item = &NodeId> {

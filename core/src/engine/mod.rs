@@ -45,17 +45,17 @@ mod stats;
 mod status;
 mod urgency;
 
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use crate::membership::detector::Suspicion;
 pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
 pub use crate::sync::first_sync::{ALONE_MIN, SeedPolicy, SyncState, SyncStatus};
 pub use connections::hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use connections::links::PASSING_LINKS;
 pub use connections::outbound_only::{HEARTBEAT_MAX, redials_without_backoff};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use deadline::{Due, Watchdog};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use introspection::{Backlog, PendingProbe};
 pub use io::{Input, LinkFailure, Output};
 pub use membership::leave::{HANDOFF_TIMEOUT, LEAVE_GRACE, LeaveError};
@@ -63,12 +63,6 @@ pub use membership::members::ForgetError;
 pub use notice::Notice;
 pub use replication::readiness::{Readiness, ReplicationStall};
 pub use stats::{Stats, TrafficCounters};
-
-// Names that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use membership::leave::HANDOFF_TIMEOUT as HANDOVER_MAX;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use stats::TrafficCounters as Tally;
 
 use crate::broadcast::Broadcast;
 use crate::config::{AckLimit, BatchSize, ConfigError, EngineConfig, FirstRound};
@@ -203,7 +197,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Creates an engine that already knows `members`, for example at the start of a simulation.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn with_members(
         config: EngineConfig,
         mut state: S,
@@ -333,7 +327,7 @@ impl<S: State> Engine<S> {
     ///
     /// Without sharing, ten thousand simulated nodes would store a hundred million records. Pass the same,
     /// initially empty, `pool` to all engines.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn share_member(&mut self, id: &NodeId, pool: &mut MemberMap) {
         self.membership.intern_record(id, pool);
     }

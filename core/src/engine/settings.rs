@@ -39,7 +39,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the node that last responded at a seed address, which may be this node. Returns `None` if no
     /// node has responded yet.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn found_at(&self, address: &Address) -> Option<&NodeId> {
         self.seeds.last_responder_at(address, &self.config.id)
     }
@@ -50,7 +50,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if the address is one of the seeds.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn is_seed(&self, address: &Address) -> bool {
         self.seeds.contains(address)
     }

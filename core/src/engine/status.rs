@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the members with a pending probe, each with the time at which the probe started.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn unanswered(&self) -> impl Iterator<Item = (&NodeId, Instant)> {
         self.pending_probes().map(|probe| (probe.id, probe.since))
     }

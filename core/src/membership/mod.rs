@@ -11,9 +11,9 @@ mod check;
 pub(crate) mod instance_list;
 mod death_reports;
 pub(crate) mod detector;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod list;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod member;
 mod load;
 pub mod metadata;

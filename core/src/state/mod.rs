@@ -206,7 +206,7 @@ impl<D> Default for Merged<D> {
 /// Describes how a merged repair batch contributed to a node's first sync. See [`State::merge_batch`].
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub struct Batch {
     /// Whether the batch is the first of a transfer that covers the whole state.
     pub is_first: bool,
@@ -218,7 +218,7 @@ pub struct Batch {
 /// delete of a key that was already deleted depends on the earlier delete.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub struct Dependency {
     pub(crate) writer: Writer,
     /// A peer that has every write of `writer` up to this sequence number satisfies the dependency.
@@ -322,7 +322,7 @@ pub trait State: Sized {
 
     /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine calls it
     /// only for peers that support such digests.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
         self.digest(theirs)
     }
@@ -359,7 +359,7 @@ pub trait State: Sized {
     ///
     /// Deleted keys count if `with_deletes` is set, which is appropriate if a peer may still store their
     /// values.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn lacking(&self, theirs: Option<&Self::Digest>, with_deletes: bool) -> u64 {
         let _ = (theirs, with_deletes);
         0
@@ -373,7 +373,7 @@ pub trait State: Sized {
     /// encoded by [`deficit`](Self::deficit).
     ///
     /// The default implementation suits a state that always fits in one delta.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn merge_batch(
         &mut self,
         delta: Self::Delta,
@@ -386,45 +386,45 @@ pub trait State: Sized {
 
     /// Returns `true` if the state exchanges notes: optional data that accompanies a delta and does not affect
     /// the merge. The result must not change while an engine runs.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn uses_notes(&self) -> bool {
         false
     }
 
     /// Returns the notes to send with `delta`, which responds to the digest `theirs` if there is one.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn notes(&self, delta: &Self::Delta, theirs: Option<&Self::Digest>) -> Vec<u8> {
         let _ = (delta, theirs);
         Vec::new()
     }
 
     /// Called before a received delta is merged, with its notes. They are empty if the sender attached none.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn on_notes(&mut self, notes: &[u8]) {
         let _ = notes;
     }
 
     /// Returns `true` if the state is still missing writes from the sync target that
     /// [`merge_batch`](Self::merge_batch) recorded.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn has_deficit(&self) -> bool {
         false
     }
 
     /// Encodes the deficit, which is the part of the sync target that this state has not received, for
     /// sending to a peer. The result is empty if no writes are known to be missing.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn deficit(&self) -> Vec<u8> {
         Vec::new()
     }
 
     /// Discards the sync target, so that the state no longer reports any writes as missing.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn clear_deficit(&mut self) {}
 
     /// Returns `true` if `delta` responds to an old digest, and this state has since produced a newer digest.
     /// Anti-entropy repair then continues only from the response to the newer digest.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn is_outdated(&self, delta: &Self::Delta) -> bool {
         let _ = delta;
         false
@@ -445,14 +445,14 @@ pub trait State: Sized {
     ///
     /// Returns `true` if writes made since the previous contact must be sent by anti-entropy repair instead
     /// of being broadcast.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn on_heard(&mut self, anew: bool, now: Instant) -> bool {
         let _ = (anew, now);
         false
     }
 
     /// Called with the digest of a peer, or with `None` if the peer's state equals this one.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn on_compared(&mut self, theirs: Option<&Self::Digest>) {
         let _ = theirs;
     }
@@ -496,14 +496,14 @@ pub trait State: Sized {
     }
 
     /// Called after a merge with the peer that sent the delta, and after a local write or an expiry with `None`.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn on_changed(&mut self, from: Option<&NodeId>) {
         let _ = from;
     }
 
     /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy
     /// repair.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn may_tell(&self) -> bool {
         true
     }
@@ -522,13 +522,13 @@ pub trait State: Sized {
 
     /// Returns the dependencies of the local operations so far, or nothing if they have not changed since the
     /// previous call. Each one includes the earlier dependencies on the same writer.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn take_dependencies(&mut self) -> Vec<Dependency> {
         Vec::new()
     }
 
     /// Returns `true` if this state has seen all writes in a peer's `dependency`.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     fn has_received(&self, dependency: &Dependency) -> bool {
         self.received_up_to(&dependency.writer) >= dependency.sequence
     }

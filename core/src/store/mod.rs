@@ -67,7 +67,7 @@ pub use crate::state::key::{InvalidKey, KEY_BYTES_MAX, Key, Kind};
 pub use delta::RATE_PREFIX;
 pub use delta::{Delta, RESERVED_PREFIX, SyncRequest};
 pub use edit::{Addition, WriteError};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use entry_key::EntryKey;
 pub use facts::{ChangeCause, Fact, FactRecord};
 pub(crate) use json_form::fields_as_written;
@@ -75,24 +75,18 @@ pub(crate) use json_form::fields_as_written;
 pub use json_form::{JsonForm, to_compact_json};
 pub use limits::Limits;
 pub use read::{Entry, Reading};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use recorder::{ChangeSource, KeyRange, Receipt, Recorder, RegisterChange, RegisterWrite, SentDelta};
 pub(crate) use reserved_changes::ChangeCursor;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
 pub(crate) use save::SyncRecord;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use unconfirmed::DOUBTED_MAX;
 pub use value::{InvalidValue, VALUE_BYTES_MAX, VALUE_DEPTH_MAX, Value};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use write::{Content, Taken};
-
-// Names that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use delta::SyncRequest as Question;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use entry_key::EntryKey as Place;
 
 use crate::base::shared::Shared;
 use crate::hash::{StateHash, chain, part};

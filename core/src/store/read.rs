@@ -196,13 +196,13 @@ impl Store {
 
     /// Returns the sequence number of the latest write under this store's current writer ID, or 0 if there is
     /// none.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn sequence(&self) -> u32 {
         self.last_own_sequence
     }
 
     /// Returns the entry key of a write, or `None` if the write is not stored.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&EntryKey> {
         let writer = self.context.index_of(writer)?;
         self.entries.entry_key_of(Dot { writer, sequence })
@@ -210,7 +210,7 @@ impl Store {
 
     /// Returns `true` if the store has seen the given write to the entry `entry_key`, even if the write is
     /// unconfirmed or superseded.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn has_seen(&self, writer: &Writer, sequence: u32, entry_key: &EntryKey) -> bool {
         self.context.index_of(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
@@ -225,13 +225,13 @@ impl Store {
     }
 
     /// Returns the highest sequence number up to which the store has seen every write of `writer`.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn seen_up_to(&self, writer: &Writer) -> u32 {
         self.context.index_of(writer).map_or(0, |id| self.seen_including_unconfirmed(id).contiguous_up_to())
     }
 
     /// Returns all known writer IDs of `node`, one for each generation.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn writers_of<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = &'a Writer> {
         self.context.iter().map(|(_, known)| &known.writer).filter(move |writer| writer.node == *node)
     }
@@ -245,7 +245,7 @@ impl Store {
     }
 
     /// Returns the highest sequence number of `writer` whose tombstone may have been purged from this store.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn purged(&self, writer: &Writer) -> u32 {
         self.context.index_of(writer).map_or(0, |id| self.context.get(id).tombstones_purged_up_to)
     }

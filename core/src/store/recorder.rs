@@ -253,13 +253,13 @@ impl Recording {
 
 impl Store {
     /// Reports all further changes of registers to `recorder`. Deletes of registers then get timestamps.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn set_recorder(&mut self, recorder: Arc<dyn Recorder>) {
         self.recording.recorder = Some(recorder);
     }
 
     /// Returns the live writes of the register `key`, and the ID of the one that reads return.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn register_writes(&self, key: &Key) -> (Vec<RegisterWrite<'_>>, Option<u64>) {
         let entry = self.entry(&EntryKey::new(key, Kind::Register, ""));
         let visible = read::visible_value(Kind::Register, entry, &self.context);
@@ -268,7 +268,7 @@ impl Store {
     }
 
     /// Returns the live writes of all registers, each with its key, in key order from `start`.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn register_writes_from(&self, start: &str) -> impl Iterator<Item = (&str, RegisterWrite<'_>)> {
         let registers =
             self.entries.iter_from(start).filter(|(entry_key, _)| entry_key.kind() == Kind::Register);

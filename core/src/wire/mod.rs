@@ -18,7 +18,7 @@ pub(crate) use codec::{
     Extended, decode_with_extensions, encode_hello_with_fingerprint, encode_unknown_message,
     encode_with_extensions, encode_with_unknown_field,
 };
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
@@ -27,14 +27,8 @@ pub(crate) use message::{
     ORIGINS, OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, StatusReport, VERSION, VERSION_OLDEST};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use message::{
     Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, RANGES, update_bytes_max,
 };
-
-// Names that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use close::CloseReason as Refusal;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use message::StatusReport as Report;
 pub(crate) use patch::{PATCHED_BYTES_MAX, PatchDictionary};

@@ -27,14 +27,14 @@ pub mod inventory;
 pub mod leaves;
 #[doc(hidden)]
 pub mod next_step;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod observe;
 #[doc(hidden)]
 pub mod reports;
 pub mod revisions;
 pub mod role;
 pub mod rollouts;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod room;
 #[doc(hidden)]
 pub mod sample;
@@ -51,7 +51,7 @@ pub use extension::{
     ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, IncidentExtension, MemberListExtension,
     OutboundPeerView, ProblemExtension, StatusExtension,
 };
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use facts::ArrivalRequest;
 pub use facts::FactList;
 pub use http::{
@@ -60,12 +60,12 @@ pub use http::{
     SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
 pub use incidents::{IncidentList, IncidentView};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use instances::NOT_CHECKED;
 pub use instances::{
     Catalog, CheckBody, HeartbeatBody, InstanceBody, InstanceList, InstanceView, ReportedHealth,
 };
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
     ServerMessage, TimedRequest,

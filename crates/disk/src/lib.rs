@@ -25,12 +25,6 @@ pub use durable::sync_directory;
 pub use folder::LockedDirectory;
 pub use redb::{BackendError, StorageBackend};
 
-// Names that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use disk::QuarantinedFile as SetAside;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use folder::LockedDirectory as Folder;
-
 use std::io;
 
 /// The location of a node's state file.

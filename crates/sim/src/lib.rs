@@ -32,7 +32,7 @@ mod act_error;
 mod queue;
 mod network;
 mod clock;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod disk;
 mod machine;
 mod host;
@@ -44,25 +44,24 @@ pub mod swarm;
 pub mod shrink;
 #[cfg(test)]
 mod product;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod theory;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod spread;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod steady;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod failures;
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub mod tables;
 #[doc(hidden)]
 pub mod nightly;
-mod compat;
 
 pub use checkers::{
     Checked, Property, Violation, check, check_extended, check_extended_until_settled, check_on,
     check_until_settled,
 };
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use failures::{FailuresConfig, FailuresResult};
 pub use latency::Latency;
 pub use machine::MachineView;
@@ -70,15 +69,11 @@ pub use scenario::{
     Act, Condition, Defect, ExtendedScenario, Network, RolloutRule, RolloutStep, Scenario, ScenarioError,
     ServiceBehaviour, Start, StartOptions, Symptom, Timed, TimedCondition,
 };
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use scenarios::trace_hash_of;
 pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use spread::{SpreadConfig, SpreadResult};
-#[cfg_attr(not(semver_checks), doc(hidden))]
+#[doc(hidden)]
 pub use steady::{SteadyConfig, SteadyResult};
 pub use watch::{Delivery, Watch};
-
-// A name that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use watch::Delivery as Learned;

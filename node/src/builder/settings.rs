@@ -500,7 +500,7 @@ impl NodeBuilder {
 
     /// Routes the node's connections through a fault injector, so that tests can partition the network.
     #[must_use]
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn faults(mut self, faults: Faults) -> Self {
         self.faults = Some(faults);
         self

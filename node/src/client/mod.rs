@@ -23,9 +23,3 @@ pub use requests::{Client, RESPONSE_BYTES_MAX, key_path, query_value};
 pub use timeouts::RESPONSE_TIMEOUT;
 pub(crate) use watch::{KEEP_ALIVE_INTERVAL, declare_limit};
 pub use watch::{WatchItem, WatchStream};
-
-// Names that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use requests::RESPONSE_BYTES_MAX as ANSWER_BYTES_MAX;
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use timeouts::RESPONSE_TIMEOUT as ANSWER_TIMEOUT;

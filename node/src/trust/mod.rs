@@ -39,9 +39,5 @@ pub use rumormill_agent::tokens::{
     InvalidScope, InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
 };
 pub use rumormill_api::Role;
-
-// A name that released programs use.
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use proof::RotateKeysError as ExchangeError;
 pub(crate) use stream::Stream;
 pub(crate) use token::{BadToken, LatestToken};

@@ -80,7 +80,7 @@ pub(super) fn bindgen(project: &Project, path: &OsStr) -> Result<()> {
 }
 
 /// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
-pub(crate) fn semver_checks(project: &Project) -> Result<PathBuf> {
+pub(crate) fn api_checker(project: &Project) -> Result<PathBuf> {
     cargo_plugin(project, "semver-checks", SEMVER_CHECKS_VERSION, &[])
 }
 

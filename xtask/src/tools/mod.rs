@@ -17,7 +17,7 @@ mod python;
 pub(crate) mod targets;
 
 pub(crate) use browser::Browser;
-pub(crate) use installed::{cargo_deb, semver_checks};
+pub(crate) use installed::{api_checker, cargo_deb};
 pub(crate) use need::Need;
 
 use crate::{

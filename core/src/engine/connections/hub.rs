@@ -91,13 +91,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the number of connected outbound-only peers.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn outbound_peer_count(&self) -> u32 {
         self.links.outbound_only_link_count()
     }
 
     /// Returns the connected outbound-only peers, except those that run version 0.3.0 and do not describe themselves.
-    #[cfg_attr(not(semver_checks), doc(hidden))]
+    #[doc(hidden)]
     pub fn outbound_peers(&self, now: Instant) -> impl Iterator<Item = OutboundPeer> {
         let connected = self.hub.sites.iter().filter(|(id, _)| self.links.is_outbound_only(id));
         connected.map(move |(id, site)| OutboundPeer {

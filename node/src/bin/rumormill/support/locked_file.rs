@@ -4,7 +4,7 @@
 //! directory do not read them.
 
 use anyhow::{Context, bail, ensure};
-use rumormill_node::draft::Draft;
+use rumormill_node::atomic_file::Draft;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, TryLockError};
 use std::io;

@@ -5,7 +5,7 @@
 use crate::support::locked_file::LockedFile;
 use anyhow::Context;
 use rumormill_disk::sync_directory;
-use rumormill_node::draft::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{Draft, PRIVATE};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

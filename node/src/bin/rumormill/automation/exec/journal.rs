@@ -12,7 +12,7 @@ use rumormill_agent::reserved::{is_reserved, is_watched};
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
 use rumormill_core::store::{JsonForm, to_compact_json};
-use rumormill_node::draft::PRIVATE;
+use rumormill_node::atomic_file::PRIVATE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};

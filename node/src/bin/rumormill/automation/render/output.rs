@@ -11,7 +11,7 @@ use crate::support::locked_file::LockedFile;
 use crate::support::process::{Program, substitute_path_placeholder};
 use crate::support::runner::CommandRunner;
 use anyhow::Context;
-use rumormill_node::draft::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{Draft, PRIVATE};
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};

@@ -26,7 +26,7 @@ use rumormill_agent::deploy::Bundle;
 use rumormill_agent::installer::{Journal, Release, StoredReleases};
 use rumormill_disk::sync_directory;
 use rumormill_node::archive::Contents;
-use rumormill_node::draft::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{Draft, PRIVATE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use super::source::Source;
 use crate::support::connect::count_with_noun;
 use crate::support::locked_file::resolve_replaceable_file;
 use anyhow::{Context, anyhow, bail, ensure};
-use rumormill_node::draft::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{Draft, PRIVATE};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
