@@ -5,7 +5,7 @@ use super::network::Location;
 use super::settings::{
     DEFAULT_CLUSTER, DEFAULT_ZONE_TAG, NodeBuilder, RATE_LIMIT_USERS_MAX, STORE_BYTES_MAX,
 };
-use super::storage::{DataFiles, LOG_TARGET, Storage};
+use super::storage::{DataFiles, Storage};
 use crate::checks::policy::CheckPolicy;
 use crate::clock::Clock;
 use crate::handle::{DemoKnowledge, NodeHandle, NodeShared, acks};
@@ -104,7 +104,7 @@ impl NodeBuilder {
             warn_of_wrong_address(&mut agent, location);
         }
         if location.protection == Protection::None {
-            warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
+            warn!(node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
         Ok(PreparedAgent { agent, start_marks, files })
     }

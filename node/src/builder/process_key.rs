@@ -5,7 +5,6 @@
 
 use super::error::StartError;
 use super::settings::NodeBuilder;
-use super::storage::LOG_TARGET;
 use crate::clock::Clock;
 use crate::handle::NodeHandle;
 use crate::net::link::{DialError, Dialler, Rejection, dial};
@@ -70,7 +69,7 @@ pub(super) async fn stop_if_rejected(node: NodeHandle) {
             _ => return,
         }
     };
-    error!(target: LOG_TARGET, node = %node.id(), "stopping the node: {error}");
+    error!(node = %node.id(), "stopping the node: {error}");
     let reason = ExitReason::KeyRejected { reason: error.to_string() };
     node.0.caller.call(|driver| driver.exit_reason.send_replace(Some(reason))).await;
     node.shutdown().await;

@@ -18,8 +18,6 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
-pub(super) const LOG_TARGET: &str = "rumormill_node::builder";
-
 /// By default, the history uses at most the cgroup's memory limit divided by this number.
 const HISTORY_MEMORY_DIVISOR: u64 = 16;
 
@@ -138,16 +136,22 @@ async fn open_disk(
                 drop((disk, store));
                 let renamed =
                     Disk::adopt(LockedDirectory::take(&path)?, &cluster, writer, Limits::default())?;
-                info!(target: LOG_TARGET, previous_node = %node, "the host name has changed, so the node keeps its data under a new name");
+                info!(previous_node = %node, "the host name has changed, so the node keeps its data under a new name");
                 Ok(Opened { contacts, set_aside, ..renamed })
             }
             Err(OpenError::Foreign { cluster: theirs, node })
                 if identity == StoredIdentity::Replace && theirs != LEAF_CLUSTER =>
             {
                 let opened = Disk::adopt(LockedDirectory::take(&path)?, &cluster, writer, Limits::default())?;
-                warn!(target: LOG_TARGET, previous_node = node, previous_cluster = theirs, "adopted the data directory, and removed its saved peer addresses");
+                warn!(
+                    previous_node = node,
+                    previous_cluster = theirs,
+                    "adopted the data directory, and removed its saved peer addresses"
+                );
                 if theirs == cluster {
-                    warn!(target: LOG_TARGET, "the cluster name is unchanged, so this node's writes reach every member that it meets; give a copy another cluster name, and a renamed node a seed");
+                    warn!(
+                        "the cluster name is unchanged, so this node's writes reach every member that it meets; give a copy another cluster name, and a renamed node a seed"
+                    );
                 }
                 Ok(opened)
             }
@@ -166,7 +170,7 @@ async fn open_disk(
         source => StartError::Disk { folder: folder.clone(), source },
     })?;
     if let Some(damaged) = set_aside {
-        error!(target: LOG_TARGET, folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
+        error!(folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, disk))
 }

@@ -52,7 +52,7 @@ impl Handler {
         let path = head.uri.path();
         if let Err(Error { unsupported_feature: Some(feature), text, .. }) = &outcome {
             metrics.unsupported_requests.with_label_values(&[feature]).inc();
-            warn_once!(target: "rumormill_node::consul", "consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
+            warn_once!("consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
         }
         if let Err(error) = &outcome
             && matches!(

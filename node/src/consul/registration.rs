@@ -116,7 +116,7 @@ pub(super) fn log_rejection(body: &[u8], error: &Error) {
     let fields = BodyFields::parse(body).ok();
     let name = ["ServiceID", "Name"].into_iter().find_map(|field| fields.as_ref()?.text(field).ok()?);
     let service = to_single_line(&name.unwrap_or_default());
-    warn_once!(target: "rumormill_node::consul", "registration", &service, service, "rejected a registration: {}", error.text);
+    warn_once!("registration", &service, service, "rejected a registration: {}", error.text);
 }
 
 async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceError> {

@@ -50,7 +50,9 @@ impl Quota {
         if permit.is_none() {
             let Self { subject, limit, .. } = &**self;
             warn_once!(
-                target: "rumormill_node::http", "limit", subject, limit,
+                "limit",
+                subject,
+                limit,
                 "rejecting clients, because the node has reached its limit of {subject}; see docs/reference/limits.md"
             );
         }

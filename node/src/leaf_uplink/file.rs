@@ -79,7 +79,7 @@ impl LeafFile {
         }
         if mode & 0o004 != 0 {
             let path = path.display();
-            warn!(target: "rumormill_node::leaf::file", "the leaf file {path} is readable by all users; run `chmod o-r {path}`");
+            warn!("the leaf file {path} is readable by all users; run `chmod o-r {path}`");
         }
         Ok(file)
     }

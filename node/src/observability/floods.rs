@@ -2,7 +2,6 @@
 //!
 //! Every node sees every change, so a thousand nodes that start together would log a million lines.
 
-use super::log::TARGET;
 use rumormill_core::{Duration, Event, Instant, NodeId, Status};
 use tracing::info;
 
@@ -59,7 +58,7 @@ impl LogThrottle {
         if self.omitted != OmittedLogCounts::default() {
             let OmittedLogCounts { alive, suspect, left, service_changes: services } =
                 std::mem::take(&mut self.omitted);
-            info!(target: TARGET, %node, alive, suspect, left, services, "more members and services changed; the debug level lists them");
+            info!(%node, alive, suspect, left, services, "more members and services changed; the debug level lists them");
         }
     }
 }

@@ -56,32 +56,28 @@ struct RepeatedWarning {
 pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
     match notice {
         Notice::Sync(SyncState::Incomplete) => warn!(
-            target: TARGET,
             %node,
             "the first sync has stalled and data is missing; the node serves only the keys that it has, and keeps trying; \
              do not restart other nodes until it is synced, or run `rumormill accept-loss` if the data is \
              permanently lost"
         ),
-        Notice::Sync(state) => info!(target: TARGET, %node, %state, "sync state changed"),
+        Notice::Sync(state) => info!(%node, %state, "sync state changed"),
         Notice::ClustersMerged { via, peer, .. } => warn!(
-            target: TARGET,
             %node, %via, %peer,
             "two clusters that both had data are being merged, and keys that exist in both may be overwritten; \
              if this is unintended, check the join addresses of `via` and `peer`, and restore from a backup"
         ),
         Notice::HubsChanged { hubs, .. } if hubs.is_empty() => warn!(
-            target: TARGET,
             %node, "this outbound-only node has no hub; it keeps its writes until it reaches one"
         ),
         Notice::HubsChanged { hubs, .. } => {
             let names: Vec<&str> = hubs.iter().map(NodeId::as_str).collect();
-            info!(target: TARGET, %node, hubs = names.join(","), "this node's hubs changed");
+            info!(%node, hubs = names.join(","), "this node's hubs changed");
         }
         Notice::HubFull { hub, reason, .. }
             if is_warning_due("full hub", format_args!("{node} {hub}"), Duration::ZERO) =>
         {
             warn!(
-                target: TARGET,
                 %node, %hub, reason, "a member has no room for this node; raise outbound_peers_max there, or add a hub"
             )
         }
@@ -89,7 +85,6 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
             if is_warning_due("rejected peer", node, Duration::ZERO) =>
         {
             warn!(
-                target: TARGET,
                 %node, %peer, "rejected an outbound-only node because this hub is full; raise outbound_peers_max, or add a hub"
             )
         }
@@ -97,19 +92,18 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
             if is_warning_due("undiallable", node, Duration::ZERO) =>
         {
             warn!(
-                target: TARGET,
                 %node, %member, %address,
                 "a member is alive but cannot be dialled, so writes take longer to reach it; if it is behind NAT, run it \
                  with --outbound-only, and otherwise check its --advertise address and the firewall"
             )
         }
         Notice::MessageNotSent { peer, reason, .. } if is_warning_due("not sent", node, Duration::ZERO) => {
-            warn!(target: TARGET, %node, %peer, reason, "failed to send a message");
+            warn!(%node, %peer, reason, "failed to send a message");
         }
         Notice::StatesDiverged { peer, reason, .. } if is_warning_due("diverged", node, Duration::ZERO) => {
-            warn!(target: TARGET, %node, %peer, %reason, "this node's data stays different from a peer's");
+            warn!(%node, %peer, %reason, "this node's data stays different from a peer's");
         }
-        _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
+        _ => debug!(%node, ?notice, "engine notice"),
     }
 }
 
@@ -131,16 +125,14 @@ pub(crate) fn is_warning_due(what: &str, of: impl fmt::Display, lasts: Duration)
 
 /// Logs a warning, or a debug message if the same warning was logged recently.
 macro_rules! warn_once {
-    (target: $target:expr, $what:literal, $of:expr, $($message:tt)*) => {
-        $crate::observability::log::warn_once!(
-            target: $target, after std::time::Duration::ZERO, $what, $of, $($message)*
-        )
+    ($what:literal, $of:expr, $($message:tt)*) => {
+        $crate::observability::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($message)*)
     };
-    (target: $target:expr, after $delay:expr, $what:literal, $of:expr, $($message:tt)*) => {
+    (after $delay:expr, $what:literal, $of:expr, $($message:tt)*) => {
         if $crate::observability::log::is_warning_due($what, $of, $delay) {
-            tracing::warn!(target: $target, $($message)*);
+            tracing::warn!($($message)*);
         } else {
-            tracing::debug!(target: $target, $($message)*);
+            tracing::debug!($($message)*);
         }
     };
 }
@@ -148,25 +140,25 @@ macro_rules! warn_once {
 pub(crate) use warn_once;
 
 /// The `tracing` target of this module, for checking which levels are enabled.
-pub(crate) const TARGET: &str = "rumormill_node::log";
+pub(crate) const TARGET: &str = module_path!();
 
 pub(crate) fn misconfigured(node: &NodeId, misconfiguration: &Misconfiguration) {
-    warn_once!(target: TARGET, "misconfigured", format_args!("{node} {misconfiguration}"), %node, "{misconfiguration}");
+    warn_once!("misconfigured", format_args!("{node} {misconfiguration}"), %node, "{misconfiguration}");
 }
 
 /// Logs a step of the system clock.
 pub(crate) fn clock_stepped(node: &NodeId, by_us: i64) {
     let by_s = by_us / 1_000_000;
     if by_s == 0 {
-        debug!(target: TARGET, %node, by_us, "the system clock was changed");
+        debug!(%node, by_us, "the system clock was changed");
     } else {
-        warn!(target: TARGET, %node, by_s, "the system clock was changed; new writes use the new time");
+        warn!(%node, by_s, "the system clock was changed; new writes use the new time");
     }
 }
 
 /// Logs that the same engine timer keeps firing without progress.
 pub(crate) fn timer_stuck(node: &NodeId, due: Due) {
-    error!(target: TARGET, %node, ?due, "a timer keeps firing without progress, which is a bug; restart the node and report this message");
+    error!(%node, ?due, "a timer keeps firing without progress, which is a bug; restart the node and report this message");
 }
 
 /// Logs a link that this node closed.
@@ -178,14 +170,13 @@ pub(crate) fn link_closed(
 ) {
     match code {
         code if is_routine_close(*code) => {
-            debug!(target: TARGET, %node, remote, %code, %reason, "closed a link")
+            debug!(%node, remote, %code, %reason, "closed a link")
         }
         CloseCode::Myself if matches!(link, LinkId::Dialed(_)) => {
-            info!(target: TARGET, %node, remote, "ignoring a join address that leads to this node itself");
+            info!(%node, remote, "ignoring a join address that leads to this node itself");
         }
         CloseCode::Myself => {}
         _ => warn_once!(
-            target: TARGET,
             "refused",
             format_args!("{node} {code} {reason}"),
             %node, remote, %code, number = code.number(), %reason, "rejected a connection"
@@ -196,14 +187,13 @@ pub(crate) fn link_closed(
 /// Logs a link that the peer closed.
 pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, CloseReason { code, reason }: &CloseReason) {
     if is_routine_close(*code) || *code == CloseCode::Myself {
-        debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
+        debug!(%node, remote, %code, %reason, "the peer closed a link");
     } else {
         // Each incoming link has another port.
         let source = remote
             .parse::<std::net::SocketAddr>()
             .map_or_else(|_| remote.to_owned(), |socket| socket.ip().to_string());
         warn_once!(
-            target: TARGET,
             "was refused",
             format_args!("{node} {source} {code}"),
             %node, remote, %code, number = code.number(), %reason, "the peer rejected the connection"
@@ -221,7 +211,6 @@ pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str
     let node = engine.id();
     if remote.starts_with("ws") && !is_member(remote) {
         warn_once!(
-            target: TARGET,
             after if is_refused { Duration::ZERO } else { UNREACHABLE_WARNING_AFTER },
             "cannot join",
             format_args!("{node} {remote} {}", if is_refused { reason } else { "" }),
@@ -229,13 +218,12 @@ pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str
         );
     } else if is_refused {
         warn_once!(
-            target: TARGET,
             "rejected by member",
             format_args!("{node} {reason}"),
             %node, address = remote, reason, "a member rejected the connection; retrying in the background"
         );
     } else {
-        debug!(target: TARGET, %node, remote, reason, "lost a link");
+        debug!(%node, remote, reason, "lost a link");
     }
 }
 
@@ -246,10 +234,12 @@ pub(crate) fn key_rejected(node: Option<&NodeId>, remote: Option<IpAddr>, forwar
     let remote = remote.map(tracing::field::display);
     let forwarded_for = forwarded_for.map(tracing::field::display);
     warn_once!(
-        target: "rumormill_node::http::origin",
         "rejected key",
         format_args!("{node:?} {group}"),
-        node, remote, forwarded_for, "rejected a request: no key matched; check the client's key file and cluster name"
+        node,
+        remote,
+        forwarded_for,
+        "rejected a request: no key matched; check the client's key file and cluster name"
     );
 }
 
@@ -258,7 +248,6 @@ pub(crate) fn leaf_key_rejected(node: &NodeId, remote: Option<IpAddr>, forwarded
     let remote = remote.map(tracing::field::display);
     let forwarded_for = forwarded_for.map(tracing::field::display);
     warn_once!(
-        target: "rumormill_node::leaves",
         "rejected leaf key",
         format_args!("{node} {group}"),
         %node, remote, forwarded_for, "rejected a leaf: its credential does not match; check this hub's fleet key and cluster name"
@@ -276,54 +265,53 @@ pub(crate) fn engine_event(node: &NodeId, event: &Event) {
     match event {
         Event::Member { id, status, was, incarnation } if id == node => {
             let was = was.map(|was| was.as_str());
-            info!(target: TARGET, %node, %status, was, incarnation = incarnation.0, "this node's status changed");
+            info!(%node, %status, was, incarnation = incarnation.0, "this node's status changed");
         }
         Event::Member { id, status, was: None, .. } => {
-            info!(target: TARGET, %node, member = %id, %status, "discovered a member")
+            info!(%node, member = %id, %status, "discovered a member")
         }
         Event::Member { id, status, was: Some(was), .. } if status == was => {
-            info!(target: TARGET, %node, member = %id, %status, %was, "a member's record changed");
+            info!(%node, member = %id, %status, %was, "a member's record changed");
         }
         Event::Member { id, status, was: Some(was), .. } => {
-            info!(target: TARGET, %node, member = %id, %status, %was, "a member's status changed");
+            info!(%node, member = %id, %status, %was, "a member's status changed");
         }
         Event::LinkUp { peer, dialed } => {
-            debug!(target: TARGET, %node, %peer, dialed, "linked")
+            debug!(%node, %peer, dialed, "linked")
         }
         Event::Sent { to, kind, bytes, writes, cause, number } => {
             let to = to.as_ref().map(NodeId::as_str);
-            debug!(target: TARGET, %node, to, number, %kind, bytes, writes, because = cause.as_str(), "sent");
+            debug!(%node, to, number, %kind, bytes, writes, because = cause.as_str(), "sent");
         }
         Event::Received { from, kind, bytes, news, number } => {
-            debug!(target: TARGET, %node, %from, number, %kind, bytes, news, "received");
+            debug!(%node, %from, number, %kind, bytes, news, "received");
         }
         Event::ClockAhead { from, writes } => {
             warn_once!(
-                target: TARGET,
                 "clock",
                 format_args!("{node} {from}"),
                 %node, %from, writes, "received writes with timestamps from the future; check the clocks of all nodes"
             );
         }
         Event::Throttled { to, purpose } => {
-            debug!(target: TARGET, %node, %to, ?purpose, "the rate limiter deferred a message");
+            debug!(%node, %to, ?purpose, "the rate limiter deferred a message");
         }
         Event::NameTaken { address, kept: true, .. } => {
             let other = address.as_ref().map(Address::as_str);
-            warn!(target: TARGET, %node, other, "rejected another node that uses this node's name; start it with another --name");
+            warn!(%node, other, "rejected another node that uses this node's name; start it with another --name");
         }
         Event::NameTaken { address, kept: false, .. } => {
             let other = address.as_ref().map(Address::as_str);
-            error!(target: TARGET, %node, other, "stopping because another node has this name; start this node with another --name");
+            error!(%node, other, "stopping because another node has this name; start this node with another --name");
         }
         Event::Service { node: whose, name, health, reason } => {
             let health = health.map_or("withdrawn", Health::as_str);
-            info!(target: TARGET, %node, service = %name, of = %whose, health, %reason, "service");
+            info!(%node, service = %name, of = %whose, health, %reason, "service");
         }
         Event::Changed { key, kind, from } => {
-            debug!(target: TARGET, %node, %key, %kind, from = from.as_ref().map(NodeId::as_str), "changed");
+            debug!(%node, %key, %kind, from = from.as_ref().map(NodeId::as_str), "changed");
         }
-        Event::Stopped => info!(target: TARGET, %node, "left the cluster"),
+        Event::Stopped => info!(%node, "left the cluster"),
         // Closed links are logged separately, with details from the transport.
         Event::Round { .. } | Event::LinkDown { .. } => {}
     }

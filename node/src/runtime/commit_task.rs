@@ -205,18 +205,18 @@ impl CommitTask {
             match outcome {
                 Ok(()) => {
                     if is_refused {
-                        info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
+                        info!(%node, "disk writes succeed again");
                     }
                     progress.send_modify(|progress| progress.on_committed(batch, has_changes));
                 }
                 Err(CommitError::Refused(why)) => {
                     if !is_refused {
-                        error!(target: "rumormill_node::disk", %node, %why, "failed to write to disk; serving from memory and retrying");
+                        error!(%node, %why, "failed to write to disk; serving from memory and retrying");
                     }
                     progress.send_modify(|progress| progress.on_failed(why));
                 }
                 Err(lost @ CommitError::Lost(_)) => {
-                    error!(target: "rumormill_node::disk", %node, "{lost}");
+                    error!(%node, "{lost}");
                     progress.send_modify(|progress| progress.write_error = None);
                     if caller.call_agent(|agent, now| agent.engine_mut(now).forget_saved()).await.is_err() {
                         break;
@@ -249,9 +249,9 @@ impl CommitTask {
 fn log_stall(node: &NodeId, is_stalled: bool) {
     if is_stalled {
         let seconds = STALLED_AFTER.as_secs();
-        error!(target: "rumormill_node::disk", %node, "the disk has stalled: a commit has taken more than {seconds} s; serving from memory");
+        error!(%node, "the disk has stalled: a commit has taken more than {seconds} s; serving from memory");
     } else {
-        info!(target: "rumormill_node::disk", %node, "the disk responds again");
+        info!(%node, "the disk responds again");
     }
 }
 

@@ -53,7 +53,6 @@ async fn resolve_seed_host(name: &SeedHost, look_up: Lookup) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
         warn_once!(
-            target: "rumormill_node::discovery",
             "look up",
             host,
             host,

@@ -95,7 +95,7 @@ impl CommitHandle {
         });
         let _ = timeout(LAST_COMMIT_MAX, attempted).await;
         if self.final_commit_result().is_err() {
-            error!(target: "rumormill_node::disk", "failed to write the latest changes to disk before shutdown");
+            error!("failed to write the latest changes to disk before shutdown");
         }
     }
 

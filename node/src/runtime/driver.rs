@@ -452,8 +452,8 @@ impl<L: Logic> Driver<L> {
         AcceptedConnection { socket, codec, progress, remote_addr, credential, browser_peer }: AcceptedConnection,
     ) {
         let LinkEnd { link, inbox, reports } = self.add_incoming_link(remote_addr);
-        let span = debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote_addr);
-        debug!(target: "rumormill_node::driver", parent: &span, "accepted");
+        let span = debug_span!("link", id = %link_label(link), remote = %remote_addr);
+        debug!(parent: &span, "accepted");
         let carried = link::run_link(
             link,
             codec,
@@ -502,8 +502,7 @@ impl<L: Logic> Driver<L> {
             clock: self.clock,
             segment_bytes_max: self.engine().segment_bytes_max(link),
         };
-        let span =
-            debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %address);
+        let span = debug_span!("link", id = %link_label(link), remote = %address);
         let dialled = async move {
             let outcome = tokio::select! {
                 outcome = link::dial(&address, &dialler, network_path.as_ref()) => outcome,
@@ -512,7 +511,7 @@ impl<L: Logic> Driver<L> {
             // Sending fails only if the driver has exited.
             match outcome {
                 Ok(OutboundConnection { socket, codec, progress, credential, clock_offset }) => {
-                    debug!(target: "rumormill_node::driver", "connected");
+                    debug!("connected");
                     if reports.send(LinkEvent::Up { link, codec, clock_offset }).await.is_ok() {
                         link::run_link(
                             link,
@@ -592,7 +591,7 @@ impl<L: Logic> Driver<L> {
             && line.commands.outgoing_frames.try_send(frame).is_err()
         {
             // The link's task has exited, and its event is still queued for the engine.
-            debug!(target: "rumormill_node::driver", remote = %line.remote_addr, "dropped a frame for a closed link");
+            debug!(remote = %line.remote_addr, "dropped a frame for a closed link");
         }
     }
 
@@ -614,7 +613,7 @@ impl<L: Logic> Driver<L> {
         let ended =
             timeout(link::CLOSE_TIMEOUT, async { while self.link_tasks.join_next().await.is_some() {} });
         if ended.await.is_err() {
-            debug!(target: "rumormill_node::driver", "dropped links that did not close in time");
+            debug!("dropped links that did not close in time");
         }
     }
 }

@@ -90,8 +90,11 @@ fn run(args: Args) -> anyhow::Result<()> {
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
     }
-    let default_filter =
-        if matches!(args.command, Command::Sync(_)) { "warn,rumormill::sync=info" } else { "warn" };
+    let default_filter = if matches!(args.command, Command::Sync(_)) {
+        "warn,rumormill::automation::sync=info"
+    } else {
+        "warn"
+    };
     let _flush_guard = start_logging(
         args.log.log.as_deref(),
         args.log.log_format.unwrap_or(LogFormat::Text),

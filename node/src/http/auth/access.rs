@@ -146,7 +146,7 @@ impl AccessRules {
         let mut logged = self.logged_refusals.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() < LOGGED_MAX && logged.insert(refusal.clone()) {
             let node = node.map(NodeId::as_str);
-            warn!(target: "rumormill_node::http::origin", node, "rejected a request: {refusal}");
+            warn!(node, "rejected a request: {refusal}");
         }
     }
 }

@@ -124,7 +124,7 @@ impl Observer {
         text: &str,
         error: &serde_json::Error,
     ) -> Result<(), CloseReason> {
-        debug!(target: "rumormill_node::http::observe", %error, "an observer sent an invalid request");
+        debug!(%error, "an observer sent an invalid request");
         let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
         match id {
             Some(id) => {

@@ -182,7 +182,7 @@ pub(super) async fn serve_with_limits(
                 });
             }
             Err(error) => {
-                warn_once!(target: "rumormill_node::http::server", "accept", &error, %error, "failed to accept a connection; retrying");
+                warn_once!("accept", &error, %error, "failed to accept a connection; retrying");
                 sleep(ACCEPT_PAUSE).await;
             }
         }

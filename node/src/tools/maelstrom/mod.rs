@@ -139,7 +139,7 @@ impl MaelstromServer {
             Ok(message) => message,
             // The sender is unknown, so no error reply is possible.
             Err(error) => {
-                return warn!(target: "rumormill_node::maelstrom", %error, text, "ignoring an invalid Maelstrom message");
+                return warn!(%error, text, "ignoring an invalid Maelstrom message");
             }
         };
         let Message { src, dest, body } = message;

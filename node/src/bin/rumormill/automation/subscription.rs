@@ -191,7 +191,7 @@ pub(crate) fn log_failed_attempt(error: &ClientError) -> ControlFlow<()> {
 /// of watches.
 pub(crate) fn log_outage(why: &str) {
     if logged_outage_reasons().insert(why.to_owned()) {
-        warn!(target: "rumormill::follow", "{why}; waiting for the node");
+        warn!("{why}; waiting for the node");
     }
 }
 
@@ -199,7 +199,7 @@ pub(crate) fn log_outage(why: &str) {
 pub(crate) fn log_recovery() {
     if !std::mem::take(&mut *logged_outage_reasons()).is_empty() {
         // Use the same level as for the outage, so that a log filter shows both messages or neither.
-        warn!(target: "rumormill::follow", "reconnected to the node");
+        warn!("reconnected to the node");
     }
 }
 

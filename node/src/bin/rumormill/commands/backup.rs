@@ -78,7 +78,6 @@ async fn export(
     let is_scoped = before.extension.scope.is_some();
     if is_scoped && prefix.is_empty() && !args.include_revocations {
         warn!(
-            target: "rumormill::backup",
             "a scoped token cannot read token revocations, so the backup omits them; to rebuild a cluster, back up with a token \
              that has no prefixes"
         );
@@ -101,7 +100,7 @@ async fn export(
             args.force,
             "{problem}; retry once their deployment has ended, use another node, or accept that with --force"
         );
-        warn!(target: "rumormill::backup", "{problem}");
+        warn!("{problem}");
     }
     let prefixes = match scope_hiding_part_of_prefix(&before, prefix) {
         Some(scope) => scope.iter().filter(|allowed| allowed.starts_with(prefix)).cloned().collect(),
@@ -123,21 +122,23 @@ async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<
             args.force || !stall.cut_off,
             "cannot back up: {stall}; use another node with --url, or --force to continue anyway"
         );
-        warn!(target: "rumormill::backup", "the backup is incomplete, because {stall}");
+        warn!("the backup is incomplete, because {stall}");
     }
     ensure!(
         status.extension.uplink.is_none(),
         "cannot back up: the node is a leaf, which has only some keys; use a member with --url"
     );
     if let Some(peer) = status.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
-        warn!(target: "rumormill::backup", %peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
+        warn!(%peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
     } else if super::held::concerns_node(client).await {
-        warn!(target: "rumormill::backup", "a restore separates this node from others, so the backup lacks their data; see `rumormill held`");
+        warn!(
+            "a restore separates this node from others, so the backup lacks their data; see `rumormill held`"
+        );
     } else if status.extension.sync.as_ref().is_some_and(|sync| sync.awaits_cluster) {
-        warn!(target: "rumormill::backup", "the node started empty and has not met its cluster, so the backup has only its own writes");
+        warn!("the node started empty and has not met its cluster, so the backup has only its own writes");
     }
     if let Some(scope) = scope_hiding_part_of_prefix(&status, args.prefix.as_str()) {
-        warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
+        warn!(?scope, "the backup contains only the keys in the token's scope");
     }
     Ok(status)
 }

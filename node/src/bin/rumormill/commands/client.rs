@@ -39,7 +39,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
     if let ClientCommand::Keys { prefix, .. } | ClientCommand::Watch(WatchArgs { prefix, .. }) = &command
         && let Err(error) = Prefix::new(prefix)
     {
-        warn!(target: "rumormill::prefix", "{error}");
+        warn!("{error}");
     }
     match command {
         ClientCommand::Status(target) => status::print_status(&target).await,
@@ -184,7 +184,6 @@ async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
             }
             Ok(Some(None)) => {
                 warn!(
-                    target: "rumormill::ask",
                     "the watch could not be resumed; all current keys follow, and any other key no longer exists"
                 );
                 if target.json {

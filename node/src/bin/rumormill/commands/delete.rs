@@ -109,7 +109,7 @@ pub(super) async fn list_keys(client: &Client, prefix: &str, force: bool) -> any
     if let Some(scope) =
         scope_hiding_part_of_prefix(&wait_for_sync(client, "delete a prefix", Some(force)).await?, prefix)
     {
-        warn!(target: "rumormill::del", ?scope, "keys outside the token's scope will not be deleted");
+        warn!(?scope, "keys outside the token's scope will not be deleted");
     }
     let progress = Progress::start_counter("listing", None);
     let mut keys = Vec::new();

@@ -25,6 +25,6 @@ pub(crate) fn notify_stopping() {
 #[cfg(unix)]
 fn send_notification(state: NotifyState<'_>) {
     if let Err(error) = notify(&[state]) {
-        tracing::warn!(target: "rumormill::systemd", %error, "failed to send a status notification to systemd");
+        tracing::warn!(%error, "failed to send a status notification to systemd");
     }
 }

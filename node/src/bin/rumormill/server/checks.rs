@@ -61,7 +61,7 @@ async fn add_instance(
     node: &NodeHandle,
 ) -> bool {
     if let Some(warning) = instance.service.address.as_deref().and_then(address_warning) {
-        warn!(target: "rumormill::checks", service = instance.id, "{warning}");
+        warn!(service = instance.id, "{warning}");
     }
     match check {
         None => register_instance(instance, Health::Up, "", node).await,
@@ -121,7 +121,7 @@ async fn register_instance(instance: &Instance, health: Health, reason: &str, no
         // A disk error concerns a stored instance that this one has replaced.
         Ok(_) | Err(InstanceError::Disk(_)) => true,
         Err(why) => {
-            error!(target: "rumormill::checks", service = instance.id, %why, "failed to publish the service");
+            error!(service = instance.id, %why, "failed to publish the service");
             false
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn find_or_create(settings: &Settings) -> anyhow::Result<Option<(Path
             "failed to create a key file: {error}, or allow unauthenticated access with --insecure"
         ))
     })?;
-    info!(target: "rumormill::run", path = %path.display(), "created a key file; other users and programs need a token from `rumormill token`");
+    info!(path = %path.display(), "created a key file; other users and programs need a token from `rumormill token`");
     Ok(Some((path, keys)))
 }
 

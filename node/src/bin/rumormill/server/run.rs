@@ -125,14 +125,13 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     };
     let shown_data_dir =
         data_dir.as_ref().map_or_else(|| "none".to_owned(), |path| path.display().to_string());
-    info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, data_dir = shown_data_dir, pid = std::process::id(), "started");
+    info!(node = %node.id(), url = node.url(), %gossip, key_file, data_dir = shown_data_dir, pid = std::process::id(), "started");
     for address in settings.join.iter().chain(&settings.advertise) {
         warn_of_missing_port(address);
     }
     // With the operator's certificate, programs can send their tokens over HTTPS.
     if !settings.insecure && settings.certificate.is_none() && !serves_loopback(node.local_addr()) {
         warn!(
-            target: "rumormill::run",
             listen = settings.listen,
             "local programs cannot use tokens, because plain HTTP carries them only over loopback, where this node does not listen; listen on 0.0.0.0 or [::], and set `advertise` to this address"
         );
@@ -178,7 +177,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
             }
             keys = watched.changed() => rotate_keys(&node, keys).await,
             () = &mut parent => {
-                info!(target: "rumormill::run", "the parent process closed stdin; stopping");
+                info!("the parent process closed stdin; stopping");
                 break;
             }
             ending = node.exited() => {
@@ -195,7 +194,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         }
     }
     node.shutdown_checked().await.map_err(flush_error)?;
-    info!(target: "rumormill::run", "stopped");
+    info!("stopped");
     Ok(())
 }
 
@@ -234,7 +233,6 @@ fn warn_of_ignored_node_config(args: &RunArgs) {
     // The nodes of a demo have no configuration file.
     if is_set && args.config.is_none() && !args.until_stdin_ends {
         warn!(
-            target: "rumormill::run",
             "this node has no configuration file, because only other commands read {NODE_CONFIG_VARIABLE}; to start it with that file, add --config FILE"
         );
     }
@@ -316,7 +314,6 @@ async fn start_with_dns(
     }
     if !dns.local_addr().ip().is_loopback() {
         warn!(
-            target: "rumormill::run",
             dns = listen,
             "DNS is unauthenticated: anyone who can reach this address can look up nodes and services"
         );
@@ -337,24 +334,24 @@ fn name_conflict_error(node: &NodeHandle, other: Option<Address>) -> anyhow::Err
 /// Reports the node as not ready and keeps serving for `drain_ms`, so that load balancers stop sending
 /// requests.
 async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
-    info!(target: "rumormill::run", for_ms = settings.drain_ms, "shutting down; reporting not ready while requests drain");
+    info!(for_ms = settings.drain_ms, "shutting down; reporting not ready while requests drain");
     // A node that has stopped is not ready anyway.
     let _ = node.drain().await;
     tokio::select! {
         () = sleep(Duration::from_millis(settings.drain_ms)) => {}
-        _ = ends.next() => info!(target: "rumormill::run", "received a second signal; skipping the drain period"),
+        _ = ends.next() => info!("received a second signal; skipping the drain period"),
     }
 }
 
 /// Leaves the cluster gracefully. Gives up after `leave_timeout_ms` or on a second signal.
 async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
-    info!(target: "rumormill::run", "leaving the cluster");
+    info!("leaving the cluster");
     let limit = Duration::from_millis(settings.leave_timeout_ms);
     tokio::select! {
         left = timeout(limit, node.leave_within(limit)) => if left.is_err() {
-            warn!(target: "rumormill::run", after_ms = settings.leave_timeout_ms, "graceful leave timed out; peers will detect this node as down");
+            warn!(after_ms = settings.leave_timeout_ms, "graceful leave timed out; peers will detect this node as down");
         },
-        _ = ends.next() => warn!(target: "rumormill::run", "received another signal; exiting without a graceful leave"),
+        _ = ends.next() => warn!("received another signal; exiting without a graceful leave"),
     }
 }
 
@@ -370,7 +367,6 @@ async fn warn_of_unreplicated_keys(node: &NodeHandle) {
             ""
         };
         warn!(
-            target: "rumormill::run",
             keys,
             "some keys may be lost: no other node is known to have them, and this node has no data directory{advice}"
         );
@@ -383,9 +379,9 @@ async fn rotate_keys(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
         Err(error) => Err(error.to_string()),
     };
     match exchanged {
-        Ok(()) => info!(target: "rumormill::run", "reloaded the cluster keys"),
+        Ok(()) => info!("reloaded the cluster keys"),
         Err(why) => {
-            error!(target: "rumormill::run", %why, "failed to reload the key file; keeping the previous keys")
+            error!(%why, "failed to reload the key file; keeping the previous keys")
         }
     }
 }
@@ -396,7 +392,7 @@ async fn reload_settings(args: &RunArgs, settings: Settings, node: &NodeHandle, 
     let next = match config::load(args, std::env::vars_os()) {
         Ok(next) => next,
         Err(invalid) => {
-            error!(target: "rumormill::run", %invalid, "failed to reload the configuration; keeping the previous settings");
+            error!(%invalid, "failed to reload the configuration; keeping the previous settings");
             return settings;
         }
     };
@@ -406,15 +402,15 @@ async fn reload_settings(args: &RunArgs, settings: Settings, node: &NodeHandle, 
     {
         let filter = next.log_filter.as_deref().unwrap_or("info");
         if let Err(why) = node.set_log_filter(filter).await {
-            error!(target: "rumormill::run", %why, "failed to reload the configuration; keeping the previous settings");
+            error!(%why, "failed to reload the configuration; keeping the previous settings");
             return settings;
         }
     }
     if let Err(why) = node.tune(next.tuning).await {
-        error!(target: "rumormill::run", %why, "failed to apply the reloaded configuration");
+        error!(%why, "failed to apply the reloaded configuration");
         return settings;
     }
-    info!(target: "rumormill::run", log = log.filter(), tuning = %serde_json::json!(next.tuning), "reloaded the configuration");
+    info!(log = log.filter(), tuning = %serde_json::json!(next.tuning), "reloaded the configuration");
     let fixed = all_keys()
         .into_iter()
         .filter(|key| key.tuning_field.is_none() && !["log", "services"].contains(&key.name.as_str()));
@@ -424,7 +420,7 @@ async fn reload_settings(args: &RunArgs, settings: Settings, node: &NodeHandle, 
     });
     let changed: Vec<String> = changed.map(|key| key.name).collect();
     if !changed.is_empty() {
-        warn!(target: "rumormill::run", keys = changed.join(", "), "these settings take effect only after a restart");
+        warn!(keys = changed.join(", "), "these settings take effect only after a restart");
     }
     // Keep the old values of the other settings, so that the next reload warns about them again.
     Settings { log_filter: next.log_filter, tuning: next.tuning, services: next.services, ..settings }

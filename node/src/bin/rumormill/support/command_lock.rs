@@ -31,7 +31,7 @@ impl CommandLock {
             lock = Self::wait_for(path) => return lock,
             () = overdue => {}
         }
-        warn!(target: "rumormill::runner", lock = %path.display(), "no longer waiting for the processes of an earlier command");
+        warn!(lock = %path.display(), "no longer waiting for the processes of an earlier command");
         os::kill_leftover_command(path, KILL_GRACE).await;
         let _ = fs::remove_file(path);
         Self::try_acquire(path)?.with_context(|| format!("failed to replace {}", path.display()))
@@ -57,7 +57,6 @@ impl CommandLock {
             sleep(POLL_INTERVAL).await;
             if !std::mem::replace(&mut has_warned, true) {
                 warn!(
-                    target: "rumormill::runner",
                     "waiting for a command started before the restart or the last timeout; remove {} to continue now",
                     path.display()
                 );

@@ -76,7 +76,7 @@ pub(crate) fn connector(proxy: Option<Proxy>, ca_file: Option<&Path>) -> anyhow:
 pub(crate) fn warn_of_missing_port(url: &str) {
     let Ok(address) = join_address(url) else { return };
     if address.as_str().parse::<Uri>().is_ok_and(|uri| uri.port().is_none()) {
-        warn!(target: "rumormill::join", address = url, "{PORT_HINT}");
+        warn!(address = url, "{PORT_HINT}");
     }
 }
 
@@ -171,7 +171,7 @@ pub(crate) async fn wait_for_sync(
         } else if sync.state == SyncState::Synced {
             return Ok(status);
         } else if force == Some(true) && (sync.ready || lacks_seed) {
-            warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
+            warn!("the node is {sync}, so data is missing; continuing because of --force");
             return Ok(status);
         } else if sync.state == SyncState::Incomplete || lacks_seed {
             let option = if force.is_some() { ", or --force to continue anyway" } else { "" };

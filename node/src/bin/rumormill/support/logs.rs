@@ -177,7 +177,7 @@ mod tests {
             ("warn,", "warn,rumormill_node=warn,rumormill=warn"),
             ("rumormill_node = debug , warn", "rumormill_node=debug,warn"),
             ("hyper", "hyper"),
-            ("rumormill_node::link=trace", "rumormill_node::link=trace"),
+            ("rumormill_node::net=trace", "rumormill_node::net=trace"),
         ] {
             assert_eq!(parse_filter(wanted), Ok(expected.parse().expect("valid filter")), "{wanted}");
         }

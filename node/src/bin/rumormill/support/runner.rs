@@ -77,7 +77,7 @@ impl CommandRunner {
         if self.has_killed_command {
             return Err(failure);
         }
-        warn!(target: "rumormill::runner", "{failure:#}; stopping without a retry");
+        warn!("{failure:#}; stopping without a retry");
         Ok(())
     }
 
@@ -105,7 +105,7 @@ impl CommandRunner {
             self.stop_signals.next().await;
             supervisor.on_stop_signal();
             if !std::mem::replace(&mut self.is_stopping, true) {
-                warn!(target: "rumormill::runner", "waiting for '{name}' to exit before stopping; send a second signal to kill it");
+                warn!("waiting for '{name}' to exit before stopping; send a second signal to kill it");
                 self.stop_signals.next().await;
             }
         };
@@ -153,7 +153,7 @@ impl CommandRunner {
         match self.unless_stopped(acquire).await.context("interrupted by a signal")? {
             Ok(lock) => Ok(Some(lock)),
             Err(error) if supervisor.allows_running_unlocked() => {
-                warn!(target: "rumormill::runner", "{error:#}; running the command without the lock");
+                warn!("{error:#}; running the command without the lock");
                 Ok(None)
             }
             Err(error) => Err(error),

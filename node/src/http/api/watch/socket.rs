@@ -90,7 +90,7 @@ pub(super) fn respond(
             Err(reason) = source.send_to(&mut watch) => reason,
             () = node.shutdown_requested() => Closed::Stopping,
         };
-        debug!(target: "rumormill_node::http::watch::socket", %remote, %reason, "a watch ended");
+        debug!(%remote, %reason, "a watch ended");
         let code = match reason {
             Closed::UnexpectedMessage => CloseCode::Malformed,
             _ => CloseCode::GoingAway,

@@ -80,11 +80,11 @@ impl RolloutConsumer {
         let step = self.state.modify(ConsumerState::next_step)?;
         match &step {
             Step::Stage(offer) => {
-                info!(target: "rumormill::staged", key = offer.value.key, rollout = offer.id.to_string(), "applying a staged value")
+                info!(key = offer.value.key, rollout = offer.id.to_string(), "applying a staged value")
             }
-            Step::Commit => info!(target: "rumormill::staged", "the staged value was committed"),
+            Step::Commit => info!("the staged value was committed"),
             Step::Restore { reason: Some(reason) } => {
-                warn!(target: "rumormill::staged", "{reason}; restoring the stable value")
+                warn!("{reason}; restoring the stable value")
             }
             Step::Restore { reason: None } => {}
         }

@@ -94,7 +94,7 @@ impl<'a> ExecWatcher<'a> {
         self.report_stable_change();
         self.rollout_consumer
             .declare_used_keys(UsedKeys { prefixes: [self.prefix.to_owned()].into(), ..UsedKeys::default() });
-        info!(target: "rumormill::exec", "watching");
+        info!("watching");
     }
 
     pub(super) fn next_job_at(&self) -> Option<Instant> {
@@ -136,7 +136,7 @@ impl<'a> ExecWatcher<'a> {
                 retry_delay = Some(pause);
             }
             if let Some(pause) = retry_delay {
-                warn!(target: "rumormill::exec", key = job.key, "{error:#}; retrying in {pause:?}");
+                warn!(key = job.key, "{error:#}; retrying in {pause:?}");
             }
             return Ok(());
         }

@@ -97,7 +97,7 @@ impl<'a> OutputFile<'a> {
                 continue;
             }
             let Err(error) = self.replace_stable_copy(text, check_time_limit).await else { return };
-            warn!(target: "rumormill::render::output", "failed to refresh the stable output: {error:#}; a restore will use older values");
+            warn!("failed to refresh the stable output: {error:#}; a restore will use older values");
         }
     }
 
@@ -118,10 +118,10 @@ impl<'a> OutputFile<'a> {
         self.installed = None;
         stable_copy::restore_stable_copy(&self.file)?;
         self.remember_installed_file();
-        warn!(target: "rumormill::render::output", file = %self.args.out.display(), "restored the stable output");
+        warn!(file = %self.args.out.display(), "restored the stable output");
         // On a full disk, the rename has freed an inode.
         if let Err(error) = marked.or_else(|_| self.create_marker()) {
-            warn!(target: "rumormill::render::output", "{error:#}; the next process will not repeat the command");
+            warn!("{error:#}; the next process will not repeat the command");
         }
         Ok(())
     }
@@ -140,11 +140,9 @@ impl<'a> OutputFile<'a> {
         self.create_marker().with_context(cannot_write)?;
         let file = &self.file;
         if fs::metadata(file.path()).is_ok_and(|old| hard_link_count(&old) > Some(1)) {
-            warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
+            warn!(file = %out, "other hard links to the file keep the old content; use symbolic links instead");
         }
-        let replaced = draft
-            .replace(file.path())
-            .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
+        let replaced = draft.replace(file.path()).inspect(|()| info!(file = %out, "written"));
         self.remember_installed_file();
         // The rename may have succeeded although the directory could not be synced.
         self.is_command_pending |= replaced.is_ok() || self.contains(text.as_bytes());

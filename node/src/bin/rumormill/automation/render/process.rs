@@ -86,7 +86,6 @@ impl Worker {
             Err(error) => {
                 WARNING.call_once(|| {
                     warn!(
-                        target: "rumormill::render",
                         "failed to start a process for templates: {error}; rendering without a memory limit"
                     );
                 });

@@ -80,7 +80,7 @@ impl<'a> Renderer<'a> {
                 PassOutcome::Failed(error) => {
                     let Some(delay) = self.consumer.report_failure(&error) else { continue };
                     self.reporter.record_failure();
-                    warn!(target: "rumormill::render", "{error:#}; retrying in {delay:?} or on the next change");
+                    warn!("{error:#}; retrying in {delay:?} or on the next change");
                     Some(Instant::now() + delay)
                 }
             };
@@ -154,7 +154,7 @@ impl<'a> Renderer<'a> {
             && let Some(rendered) = self.sources.render_if_loaded(|| self.template.render())
             && let Err(error) = self.install(rendered.output).await
         {
-            warn!(target: "rumormill::render", "{error:#}; keeping the restored output");
+            warn!("{error:#}; keeping the restored output");
         }
         let register =
             follow_data_during_restore(&mut self.sources, &self.template, &self.consumer, &self.args.out);
@@ -170,7 +170,7 @@ impl<'a> Renderer<'a> {
                 PassOutcome::Interrupted
             }
             Err(error) if self.args.once => {
-                warn!(target: "rumormill::render", "{error:#}; retrying with the current values");
+                warn!("{error:#}; retrying with the current values");
                 PassOutcome::Interrupted
             }
             Err(error) => PassOutcome::Failed(error),
@@ -278,10 +278,10 @@ fn reload_template(template: &mut Template, args: &RenderArgs, sources: &Templat
     match Template::read(&args.template, sources.data()) {
         Ok(next) => {
             *template = next;
-            info!(target: "rumormill::render", "reloaded the template");
+            info!("reloaded the template");
         }
         Err(error) => {
-            warn!(target: "rumormill::render", "failed to reload: {error:#}; keeping the previous template")
+            warn!("failed to reload: {error:#}; keeping the previous template")
         }
     }
 }

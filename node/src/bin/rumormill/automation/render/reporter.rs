@@ -122,7 +122,7 @@ async fn send_reports(mut progress: watch::Receiver<Progress>, service: String, 
             && let Err(error) = send_report(&body, &client).await
             && error.status() == Some(StatusCode::CONFLICT)
         {
-            refusal_warning.call_once(|| warn!(target: "rumormill::render", "failed to report: {error}"));
+            refusal_warning.call_once(|| warn!("failed to report: {error}"));
         }
     }
 }

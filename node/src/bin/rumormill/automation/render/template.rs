@@ -76,7 +76,7 @@ impl Template {
         let outcome = self.run(Task::Render { checks_text }, process)?;
         for message in outcome.warnings {
             if self.warnings.insert(&message) {
-                warn!(target: "rumormill::render", template = self.name, "{message}");
+                warn!(template = self.name, "{message}");
             }
         }
         outcome.output.map_err(ExitError::usage)
@@ -128,7 +128,7 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
         if let Some(message) = find_mistake(&query, &response, filters_entries)
             && warnings.insert(&message)
         {
-            warn!(target: "rumormill::render", "{message}");
+            warn!("{message}");
         }
         Arc::new(response)
     })

@@ -96,7 +96,9 @@ impl Layout {
         if self.path.is_symlink() {
             self.read_plain_link()?;
             fs::remove_file(&self.path)?;
-            warn!(target: "rumormill::sync", "replaced the link with a directory; restart a service that has opened or mounted the link");
+            warn!(
+                "replaced the link with a directory; restart a service that has opened or mounted the link"
+            );
         }
         if !self.path.exists() {
             create_directory(&self.path, self.mode)
@@ -148,7 +150,7 @@ impl Layout {
         let tidied =
             sync_directory(&self.link().with_file_name(".")).map_err(Into::into).and_then(|()| self.tidy());
         if let Err(error) = tidied.and_then(|()| Ok(self.create_spare_links(number)?)) {
-            warn!(target: "rumormill::sync", "failed to write to the disk after the switch: {error:#}");
+            warn!("failed to write to the disk after the switch: {error:#}");
         }
         Ok(())
     }

@@ -51,7 +51,7 @@ pub(super) async fn install(
         releases.record_checked_files(*number, &BTreeSet::new())?;
     }
     releases.switch(*number).context("failed to switch the link")?;
-    info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");
+    info!(revision = bundle.fields.revision, "switched the directory");
     if let Some(program) = exec_command(&release, releases, args) {
         runner.run(program, "", None, &Unsupervised).await?;
     }

@@ -359,7 +359,7 @@ impl Releases {
         match serde_json::from_slice(&bytes) {
             Ok(journal) => Ok(journal),
             Err(error) => {
-                warn!(target: "rumormill::sync", %error, "{}; the linked files are now the good ones, and the results of earlier trials are lost", damaged(&path));
+                warn!(%error, "{}; the linked files are now the good ones, and the results of earlier trials are lost", damaged(&path));
                 Ok(Journal::after_damage(self.layout.linked_release()?))
             }
         }
@@ -371,7 +371,7 @@ impl Releases {
         let path = self.layout.release_directory(number).join(BUNDLE);
         let Some(bytes) = read_if_present(&path)? else { return Ok(None) };
         let Some(bundle) = str::from_utf8(&bytes).ok().and_then(Bundle::parse) else {
-            warn!(target: "rumormill::sync", "{}; that release cannot be restored", damaged(&path));
+            warn!("{}; that release cannot be restored", damaged(&path));
             return Ok(None);
         };
         Ok(Some(Release { number, bundle }))

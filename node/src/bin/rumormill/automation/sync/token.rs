@@ -22,7 +22,9 @@ pub(super) async fn warn_before_expiry(token: Option<&str>) -> ! {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         if (warn_at_s..until_s).contains(&now_s) {
             let remaining = format_time_left(until_s - now_s);
-            warn!(target: "rumormill::sync", "the token expires in {remaining}; create a new one with `rumormill token`, and restart `sync` with it");
+            warn!(
+                "the token expires in {remaining}; create a new one with `rumormill token`, and restart `sync` with it"
+            );
             warn_at_s = now_s + DAY_S;
         }
         let pause_s = if now_s < warn_at_s { (warn_at_s - now_s).min(PAUSE_S_MAX) } else { PAUSE_S_MAX };

@@ -81,13 +81,13 @@ impl<'a> Upkeep<'a> {
         if let Some(edit) = &edit
             && !self.is_modified
         {
-            warn!(target: "rumormill::sync", "{edit:#}; `rumormill deploy apply --retry` replaces the files");
+            warn!("{edit:#}; `rumormill deploy apply --retry` replaces the files");
         }
         self.is_modified = edit.is_some();
         if let Some(path) = &added_path
             && !self.has_added_files
         {
-            warn!(target: "rumormill::sync", "another program has added {path:?}; the next update does not keep it");
+            warn!("another program has added {path:?}; the next update does not keep it");
         }
         self.has_added_files = added_path.is_some();
         self.state.modify(|state, _| {
@@ -97,7 +97,7 @@ impl<'a> Upkeep<'a> {
                 state.handle_missing_journal();
             }
             if !has_link && active.is_some() {
-                warn!(target: "rumormill::sync", "another program has removed the link; creating it again");
+                warn!("another program has removed the link; creating it again");
                 state.handle_missing_link();
             }
             for number in incomplete {
@@ -116,7 +116,7 @@ impl<'a> Upkeep<'a> {
         if let Err(error) = &result
             && self.mounts != Mounts::Stale
         {
-            warn!(target: "rumormill::sync", "{OLD_FILES_ADVICE}: {error:#}");
+            warn!("{OLD_FILES_ADVICE}: {error:#}");
         }
         self.mounts = if result.is_ok() { Mounts::Current } else { Mounts::Stale };
         self.state.modify(|state, _| state.set_stale_mount(result.is_err()));
@@ -136,7 +136,7 @@ impl<'a> Upkeep<'a> {
         if let Err(error) = &result
             && !self.has_failed_cleanup
         {
-            warn!(target: "rumormill::sync", "failed to remove unused files: {error:#}");
+            warn!("failed to remove unused files: {error:#}");
         }
         self.has_failed_cleanup = result.is_err();
     }

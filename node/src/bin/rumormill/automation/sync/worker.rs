@@ -91,7 +91,7 @@ impl<'a> Worker<'a> {
                 Err(error) if is_stopping => {
                     exit_result = Err(anyhow!("failed to restore: {}", error.output))
                 }
-                Err(error) => warn!(target: "rumormill::sync", "{}", error.output),
+                Err(error) => warn!("{}", error.output),
                 Ok(()) => {}
             }
             // A check that a signal has interrupted is no verdict.
@@ -187,7 +187,10 @@ impl<'a> Worker<'a> {
             }
             Step::Reuse(release) => self.reuse(release).await,
             Step::Complete(release) => {
-                warn!(target: "rumormill::sync", revision = release.bundle.fields.revision, "another program has removed a part of the directory; writing it again");
+                warn!(
+                    revision = release.bundle.fields.revision,
+                    "another program has removed a part of the directory; writing it again"
+                );
                 let rendered = self.render(&release.bundle, Some(release.number)).await?;
                 let written =
                     self.releases.on_disk(move |releases| releases.complete(&release, &rendered, None)).await;
@@ -196,7 +199,7 @@ impl<'a> Worker<'a> {
             Step::Switch(Release { number, bundle }) => {
                 let switched = self.releases.on_disk(move |releases| releases.switch(number)).await;
                 switched.context("failed to switch the link").map_err(failure(MachineCause::Disk))?;
-                info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");
+                info!(revision = bundle.fields.revision, "switched the directory");
                 Ok(())
             }
             Step::Reload => {
@@ -227,7 +230,7 @@ impl<'a> Worker<'a> {
         };
         let error = result.as_ref().err().map(|error| error.output.clone());
         if let Some(error) = error.as_ref().filter(|error| self.fetch_error.as_ref() != Some(error)) {
-            warn!(target: "rumormill::sync", "{error}; keeping the present files, and retrying");
+            warn!("{error}; keeping the present files, and retrying");
         }
         self.fetch_error = error;
         result

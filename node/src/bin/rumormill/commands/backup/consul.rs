@@ -72,10 +72,10 @@ pub(super) fn read_export(text: &str, skip_unsupported: bool) -> Result<ConsulEx
         ));
     }
     for unsupported in &export.unsupported_keys {
-        warn!(target: "rumormill::backup", "skipping {unsupported}");
+        warn!("skipping {unsupported}");
     }
     for warning in &export.warnings {
-        warn!(target: "rumormill::backup", "{warning}");
+        warn!("{warning}");
     }
     Ok(export)
 }

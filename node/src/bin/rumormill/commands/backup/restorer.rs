@@ -268,7 +268,7 @@ impl RestoreTarget for Restorer<'_> {
             progress.advance(1);
         }
         if let Some(refusal) = refusal {
-            warn!(target: "rumormill::backup", "'{key}': {}", explain(refusal));
+            warn!("'{key}': {}", explain(refusal));
         }
     }
 
