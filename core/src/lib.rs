@@ -147,8 +147,6 @@ extern crate alloc;
 mod base;
 pub mod state;
 pub mod store;
-#[doc(hidden)]
-pub mod rollout;
 pub mod membership;
 pub mod broadcast;
 pub mod wire;

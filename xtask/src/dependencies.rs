@@ -6,15 +6,16 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 13] = [
+const ALLOWED: [(&str, &[&str]); 14] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
     ("rumormill-disk", &["rumormill-core", "rumormill-sim"]),
     ("rumormill-api", &["rumormill-core"]),
-    ("rumormill-agent", &["rumormill-core", "rumormill-api"]),
+    ("rumormill-rollout", &["rumormill-core"]),
+    ("rumormill-agent", &["rumormill-core", "rumormill-rollout", "rumormill-api"]),
     // `agent` and `api` are used only by the swarm for the whole product, which is a test.
-    ("rumormill-sim", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
+    ("rumormill-sim", &["rumormill-core", "rumormill-rollout", "rumormill-api", "rumormill-agent"]),
     ("rumormill-demo", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
     // Contains only static files.
     ("rumormill-page", &[]),
@@ -27,6 +28,7 @@ const ALLOWED: [(&str, &[&str]); 13] = [
             "rumormill-core",
             "rumormill-disk",
             "rumormill-api",
+            "rumormill-rollout",
             "rumormill-agent",
             "rumormill-sim",
             "rumormill-page",
@@ -35,7 +37,10 @@ const ALLOWED: [(&str, &[&str]); 13] = [
     ),
     // Must not depend on `node`, nor on `agent`, which would add a second copy of the engine to the page. `demo` is
     // used only by tests.
-    ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-demo"]),
+    (
+        "rumormill-web",
+        &["rumormill-core", "rumormill-rollout", "rumormill-api", "rumormill-sim", "rumormill-demo"],
+    ),
     // Tests the binary and the dashboard as black boxes. A dependency on `node` would compile it twice.
     ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-testkit"]),
     // Runs any version of the binary, so it must not depend on `node`.

@@ -5,7 +5,7 @@ use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
 use std::{fs, path::Path};
 
-const INPUTS: [&str; 12] = [
+const INPUTS: [&str; 13] = [
     "Cargo.toml",
     "Cargo.lock",
     "Trunk.toml",
@@ -14,6 +14,7 @@ const INPUTS: [&str; 12] = [
     "crates/agent",
     "crates/api",
     "crates/demo",
+    "crates/rollout",
     "crates/sim",
     "web",
     "xtask/src/finish.rs",

@@ -77,7 +77,8 @@ pub use limits::Limits;
 pub use read::{Entry, Reading};
 #[doc(hidden)]
 pub use recorder::{ChangeSource, KeyRange, Receipt, Recorder, RegisterChange, RegisterWrite, SentDelta};
-pub(crate) use reserved_changes::ChangeCursor;
+#[doc(hidden)]
+pub use reserved_changes::ChangeCursor;
 #[doc(hidden)]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;

@@ -28,12 +28,13 @@ impl ReservedChanges {
 
 /// A reader's position in the log of one store.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ChangeCursor(Option<u64>);
+pub struct ChangeCursor(Option<u64>);
 
 impl Store {
     /// Returns the reserved keys that have changed since the last call with `cursor`. Returns `None` in the first call
     /// and after too many changes, in which case any key may have changed.
-    pub(crate) fn changed_reserved_keys(
+    #[doc(hidden)]
+    pub fn changed_reserved_keys(
         &self,
         cursor: &mut ChangeCursor,
     ) -> Option<impl Iterator<Item = &str> + use<'_>> {

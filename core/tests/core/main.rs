@@ -21,7 +21,6 @@ mod merge_register;
 mod plumtree;
 mod ranges;
 mod redial;
-mod rollout_format;
 mod state_laws;
 mod vector_state_laws;
 mod vectors;

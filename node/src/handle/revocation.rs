@@ -43,8 +43,8 @@ impl NodeHandle {
 mod tests {
     use crate::Node;
     use crate::rollouts::RolloutState;
-    use rumormill_core::rollout::{self, DEADLINE_MAX, Options, Proposal};
     use rumormill_core::store::{Key, Value};
+    use rumormill_rollout::{self as rollout, DEADLINE_MAX, Options, Proposal};
 
     #[tokio::test]
     async fn rollout_without_a_token_id_is_listed_and_continues() {

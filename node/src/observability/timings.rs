@@ -2,7 +2,8 @@
 
 use prometheus::{Histogram, HistogramOpts};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::{Instant, Kind, NodeId, Store, rollout};
+use rumormill_core::{Instant, Kind, NodeId, Store};
+use rumormill_rollout as rollout;
 use std::time::Duration;
 
 /// Bucket bounds in seconds, ranging from one hop on a LAN to anti-entropy repair after a partition.

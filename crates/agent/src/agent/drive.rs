@@ -12,9 +12,9 @@ use crate::tokens::revoked_token_id;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::engine::Notice;
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::Saved;
 use rumormill_core::{Duration, Engine, Event, Input, Instant, Store};
+use rumormill_rollout::RolloutId;
 use std::mem;
 use std::sync::Weak;
 

@@ -10,8 +10,8 @@ use crate::tokens::Scope;
 use crate::write::is_active_member;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::Connectivity;
 use rumormill_core::{Duration, Event, Instant, Status};
+use rumormill_rollout::Connectivity;
 
 impl Agent {
     /// Lets the node serve leaves. Call this before the first input.

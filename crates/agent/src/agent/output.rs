@@ -7,7 +7,7 @@ use crate::services::CheckJob;
 use crate::tokens::TokenId;
 use rumormill_core::TraceEvent;
 use rumormill_core::engine::Notice;
-use rumormill_core::rollout::RolloutId;
+use rumormill_rollout::RolloutId;
 use std::collections::BTreeMap;
 
 #[derive(Debug)]

@@ -1,8 +1,8 @@
 //! Applies the thresholds of a check, and reports only the changes of its result, so that a stable service causes no gossip.
 
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
-use rumormill_core::rollout::CheckLog;
 use rumormill_core::{Health, Instant};
+use rumormill_rollout::CheckLog;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

@@ -7,8 +7,8 @@ use super::collection::{chunks_of, manifests_in_use};
 use super::registers::{ChunkHash, manifest_in, parse_chunk_key, read_chunk};
 use crate::reserved::{Readers, is_reserved, readers_of};
 use rumormill_core::Store;
-use rumormill_core::rollout::failed_value;
 use rumormill_core::store::Key;
+use rumormill_rollout::failed_value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,9 +3,9 @@
 use super::claims::{Claim, Claims, StoredClaim, parse_claim_key};
 use super::registers::{ChunkHash, chunk_registers, manifest_in, needed_chunks, parse_chunk_key};
 use crate::reserved::Family;
-use rumormill_core::rollout::Status;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Store};
+use rumormill_rollout::Status;
 use std::collections::BTreeSet;
 
 /// The treatment of the revisions that are not in use.

@@ -5,10 +5,10 @@
 use super::dial_test::{self, dialled_link_number};
 use crate::reserved::{Family, apply_write};
 use rumormill_core::engine::Output;
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Duration, Engine, Input, Instant, LinkId, Member, NodeId, Store};
+use rumormill_rollout::Write;
 
 /// Distinguishes the requested links from those of other nodes. It is part of the wire protocol.
 const CLOSE_REASON: &str = "dial-back";

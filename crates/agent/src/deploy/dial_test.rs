@@ -4,9 +4,9 @@
 //! the peer's handshake and closes the link. The engine never sees these links.
 
 use rumormill_core::engine::Output;
-use rumormill_core::rollout::{Connectivity, running_generation};
 use rumormill_core::wire::{CloseReason, decode_hello};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Status, Store};
+use rumormill_rollout::{Connectivity, running_generation};
 use std::collections::BTreeMap;
 use std::mem;
 

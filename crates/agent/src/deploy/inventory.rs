@@ -12,10 +12,10 @@ use rumormill_api::inventory::{
     DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
 };
 use rumormill_api::reports::{InstalledKey, MachineReport};
-use rumormill_core::rollout::{ValueVersion, running_generation};
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, NodeId, Status, Store, service_name};
+use rumormill_rollout::{ValueVersion, running_generation};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;

@@ -13,9 +13,9 @@ use crate::reserved::apply_write;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_api::reports::{Admission, Evidence, InstalledKey, MachineReport, Place, PlaceStage};
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, NodeId, Store};
+use rumormill_rollout::Write;
 use std::num::NonZeroU32;
 
 struct Node(Engine<Store>);

@@ -3,9 +3,9 @@
 use super::registers::StoredReport;
 use super::roles::{Pool, consumer_id};
 use crate::reserved::{Family, apply_write};
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Instant, Store, hash, record};
+use rumormill_rollout::Write;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;

@@ -10,9 +10,9 @@ use super::registers::StoredReport;
 use super::roles::{Pool, Role, Standing, awaits_pass, has_passed, is_installed, rejected_version};
 use crate::bundle::Bundle;
 use rumormill_api::inventory::{AdmissionView, MachineHealth, MachineState, NAMED_MAX, Obstacle, abbreviate};
-use rumormill_core::rollout::LatestChange;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Store};
+use rumormill_rollout::LatestChange;
 
 /// With this many, seven rounds of trials lead from two machines to 10,000.
 const PLACES_PER_PASS: usize = 4;

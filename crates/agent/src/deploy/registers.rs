@@ -8,9 +8,9 @@ use crate::reserved::{Family, Register, apply_write};
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::inventory::MachineHealth;
 use rumormill_api::reports::MachineReport;
-use rumormill_core::rollout::{ValueVersion, Write, running_generation};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Generation, Instant, NodeId, Service, Store, hash, record, service_name};
+use rumormill_rollout::{ValueVersion, Write, running_generation};
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
 

@@ -2,8 +2,8 @@
 
 use crate::history::timeline::ChangeSummary;
 use rumormill_api::{ExtendedIncident, IncidentView, NOT_CHECKED};
-use rumormill_core::rollout::{Cause, Stage, Status};
 use rumormill_core::{NodeId, service_name};
+use rumormill_rollout::{Cause, Stage, Status};
 
 /// Maximum time from a change to a failure that it explains.
 const EFFECT_DELAY_US_MAX: u64 = 15 * 60_000_000;

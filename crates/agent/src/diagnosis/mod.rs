@@ -18,9 +18,9 @@ use failures::Failures;
 use machines::{Exposure, describe_edits};
 use rumormill_api::ExtendedIncident;
 use rumormill_api::history::{Candidate, Diagnosis, VersionState};
-use rumormill_core::rollout::{LatestChange, Status, planned_keys};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Engine, Instant, Store, service_name};
+use rumormill_rollout::{LatestChange, Status, planned_keys};
 use std::cmp::Reverse;
 
 const CANDIDATES_MAX: usize = 3;

@@ -9,9 +9,9 @@ use rumormill_api::exact::Json;
 use rumormill_api::history::{OverwrittenValue, RollbackChange, RollbackView, SkippedKey};
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::hash::{chain, part};
-use rumormill_core::rollout::LatestChange;
 use rumormill_core::store::{Key, Kind, Value};
 use rumormill_core::{Instant, Store};
+use rumormill_rollout::LatestChange;
 use std::collections::HashSet;
 
 /// One write of a rollback.

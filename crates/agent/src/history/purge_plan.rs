@@ -7,7 +7,8 @@ use super::state::HistoryState;
 use super::table::KeyHash;
 use crate::reserved::is_reserved;
 use rumormill_core::store::{Key, Value, WriteError};
-use rumormill_core::{Engine, Instant, Store, rollout};
+use rumormill_core::{Engine, Instant, Store};
+use rumormill_rollout as rollout;
 
 /// Maximum number of keys that one call to the agent examines.
 const ENTRIES_PER_CALL: usize = 1_000;

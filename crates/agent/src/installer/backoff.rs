@@ -1,8 +1,8 @@
 //! The delay before a failed step is repeated.
 
 use rumormill_api::inventory::MachineCause;
-use rumormill_core::rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
 use rumormill_core::{Duration, Instant};
+use rumormill_rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Backoff {

@@ -12,7 +12,7 @@ use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{ReportResponse, TrialPhase};
 use rumormill_api::rollouts::{ConsumerView, StagedValue};
 use rumormill_core::Instant;
-use rumormill_core::rollout::consumer::{self, Reconnect, Response};
+use rumormill_rollout::consumer::{self, Reconnect, Response};
 
 impl Installer {
     /// Handles the responses to [`Self::consumer_body`] and [`Self::report_body`]. The poller sends them in that order, so the

@@ -4,7 +4,7 @@ use crate::deploy::Bundle;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{Evidence, TrialPhase};
 use rumormill_core::Instant;
-use rumormill_core::rollout::consumer::{ConsumerState, RESPONSE_TIMEOUT};
+use rumormill_rollout::consumer::{ConsumerState, RESPONSE_TIMEOUT};
 
 #[derive(Debug, Default)]
 pub(super) struct NodeView {

@@ -12,7 +12,7 @@ use rumormill_api::reports::{
     InstalledKey, MachineReport, Place, PlaceStage, ReportBody, TrialPhase, TrialProgress,
 };
 use rumormill_api::rollouts::ConsumerBody;
-use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
+use rumormill_rollout::DEFAULT_WARM_UP_MAX;
 
 impl Installer {
     /// Returns the request that registers the process as a consumer of rollouts.

@@ -6,8 +6,8 @@ use super::reach::Reach;
 use crate::deploy::FINAL_CHECKS_LIMIT;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::Evidence;
-use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
 use rumormill_core::{Duration, Instant};
+use rumormill_rollout::DEFAULT_WARM_UP_MAX;
 
 /// How long a service that was already unhealthy, or is still booting, has for its first passing check.
 const REPAIR_TIME: Duration = Duration::from_secs(30);

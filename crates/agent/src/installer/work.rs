@@ -8,7 +8,7 @@ use super::trial::{Before, TrialKind};
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::Instant;
-use rumormill_core::rollout::consumer::GRACE;
+use rumormill_rollout::consumer::GRACE;
 
 /// An instruction for the worker. Each effect on the disk must be durable before the worker reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]

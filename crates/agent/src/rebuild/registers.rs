@@ -3,9 +3,9 @@
 use super::message::HeldRecord;
 use crate::reserved::{Family, Register, apply_write};
 use rumormill_api::held::{Decision, HeldNode};
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
+use rumormill_rollout::Write;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

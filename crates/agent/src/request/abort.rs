@@ -7,9 +7,9 @@ use crate::reserved::apply_write;
 use crate::rollouts::{RolloutError, view};
 use crate::write::ChangeError;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
-use rumormill_core::rollout::{self, Connectivity, Plan, Status, Write};
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Instant, Store};
+use rumormill_rollout::{self as rollout, Connectivity, Plan, Status, Write};
 use tracing::info;
 
 /// Aborts the running rollout of a key. With an `id`, no other rollout is aborted.

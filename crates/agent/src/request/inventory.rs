@@ -25,9 +25,9 @@ use rumormill_api::exact::Json;
 use rumormill_api::reports::{
     Admission, Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
 };
-use rumormill_core::rollout::Connectivity;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, NodeId, Store, service_name};
+use rumormill_rollout::Connectivity;
 
 /// How long a response waits for the health checks that it has started. A slower result is part of the next response.
 const CHECK_WAIT: std::time::Duration = std::time::Duration::from_millis(100);

@@ -12,8 +12,8 @@ use crate::rollouts::survey::responses_about;
 use crate::write::{self, ChangeError};
 use rumormill_api::history::{PrefixPurgeView, PurgeView};
 use rumormill_core::Instant;
-use rumormill_core::rollout::{self, Status, planned_keys};
 use rumormill_core::store::Key;
+use rumormill_rollout::{self as rollout, Status, planned_keys};
 
 /// Purges one key.
 #[derive(Debug, Clone)]

@@ -11,8 +11,8 @@ use crate::write::{ValidatedChange, parse_client_key};
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView};
 use rumormill_core::Instant;
 use rumormill_core::hash::{chain, part};
-use rumormill_core::rollout::Status;
 use rumormill_core::store::Key;
+use rumormill_rollout::Status;
 use std::sync::Arc;
 
 /// Writes an earlier bundle of a key with its original version, and aborts the key's running rollout.

@@ -6,7 +6,7 @@ use crate::reserved::Family;
 use crate::tokens::{TOKEN_LIFETIME_MAX, TokenId};
 use crate::write::{Change, ChangeError};
 use rumormill_api::rollouts::RevokedRollouts;
-use rumormill_core::rollout::{self, Starter};
+use rumormill_rollout::{self as rollout, Starter};
 
 /// Revokes a token, and aborts the rollouts that it has started.
 #[derive(Debug, Clone)]

@@ -11,9 +11,9 @@ use crate::revisions::plan::{contains_bundle, plan_plain_rollback, require_bundl
 use crate::write::{self, ChangeError, ValidatedChange};
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackView};
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::{self, Status};
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, Store};
+use rumormill_rollout::{self as rollout, Status};
 
 /// Number of attempts to plan the rollback of a prefix under which rollouts keep ending.
 const PLANNING_ATTEMPTS: usize = 5;

@@ -16,11 +16,11 @@ use crate::write::{ChangeError, parse_byte_list, parse_client_key, to_store_valu
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::{
-    self, Connectivity, InvalidWaves, Options, Plan, Proposal, StartError, Starter, Waves, Write,
-};
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, hash, record, service_name};
+use rumormill_rollout::{
+    self, Connectivity, InvalidWaves, Options, Plan, Proposal, StartError, Starter, Waves, Write,
+};
 use std::sync::Arc;
 use std::time;
 use tracing::info;

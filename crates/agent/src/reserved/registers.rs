@@ -1,9 +1,9 @@
 //! Names, scans and writes reserved registers.
 
 use super::table::Family;
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Engine, Instant, Store};
+use rumormill_rollout::Write;
 use std::fmt::Display;
 use tracing::error;
 

@@ -6,8 +6,8 @@
 //! Backups omit a reserved key, purges keep it, and a held node loses it when it discards its data. A family that needs
 //! anything else has its own step in `write_backup`, `purge_reserved_keys` or `Agent::on_store_replaced`.
 
-use rumormill_core::rollout;
 use rumormill_core::store::{RATE_PREFIX, RESERVED_PREFIX};
+use rumormill_rollout as rollout;
 
 /// The treatment of one family.
 #[derive(Debug, Clone, Copy)]

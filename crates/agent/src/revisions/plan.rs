@@ -11,9 +11,9 @@ use crate::history::{HistoryError, format_id};
 use rumormill_api::inventory::MachineState;
 use rumormill_api::revisions::{BundleRollbackView, MachinePath};
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::{Connectivity, LatestChange};
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, Store};
+use rumormill_rollout::{Connectivity, LatestChange};
 
 /// The write of a rollback, and its description without the rollouts and the hash.
 #[derive(Debug, Default)]

@@ -4,9 +4,9 @@
 //! that any node can diagnose the failure. A healthy service causes no writes.
 
 use crate::reserved::Family;
-use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, NodeId, Store, service_name};
+use rumormill_rollout::Write;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

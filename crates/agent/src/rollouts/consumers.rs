@@ -3,10 +3,10 @@
 use super::consumed::ConsumedKeys;
 use crate::tokens::{Scope, TokenId};
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
-use rumormill_core::rollout::consumer::Offer;
-use rumormill_core::rollout::{Consumer, DEADLINE_MAX, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, InvalidMetadata, Service, service_name};
+use rumormill_rollout::consumer::Offer;
+use rumormill_rollout::{Consumer, DEADLINE_MAX, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
 
 /// How long a consumer remains without a request. It is twice the time after which a consumer gives up on its node.
 const LEASE: Duration = Duration::from_secs(10);

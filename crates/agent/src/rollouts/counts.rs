@@ -1,8 +1,8 @@
 //! Counts rollouts for the metrics, without reading the closed plans that can no longer count.
 
 use super::view::{has_recent_failure, is_incident};
-use rumormill_core::rollout::{PlanIndex, RolloutId, Status};
 use rumormill_core::{Duration, Instant, Store};
+use rumormill_rollout::{PlanIndex, RolloutId, Status};
 use std::collections::BTreeSet;
 
 /// The time beyond the soak after which a rollout without a new report counts as stalled.
@@ -48,9 +48,9 @@ impl RolloutCounter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rumormill_core::rollout::{self, INCIDENT_SPAN, Options, Proposal};
     use rumormill_core::store::{Key, Value};
     use rumormill_core::{Generation, NodeId};
+    use rumormill_rollout::{self as rollout, INCIDENT_SPAN, Options, Proposal};
 
     #[test]
     fn aborted_rollout_is_not_read_again() {

@@ -18,12 +18,12 @@ use crate::tokens::TokenId;
 use crate::write::is_active_member;
 use rumormill_api::NOT_CHECKED;
 use rumormill_api::rollouts::ConsumerView;
-use rumormill_core::rollout::{
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Engine, Event, Generation, Health, Instant, NodeId, Store};
+use rumormill_rollout::{
     Action, Connectivity, Eraser, Mark, PREFIX, Retention, RolloutContext, RolloutId, Rollouts, ServiceState,
     Status, lists_peers, running_generation,
 };
-use rumormill_core::store::{Key, Value};
-use rumormill_core::{Engine, Event, Generation, Health, Instant, NodeId, Store};
 use std::collections::BTreeSet;
 use std::mem;
 use tracing::{info, warn};

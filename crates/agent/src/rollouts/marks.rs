@@ -7,7 +7,7 @@
 //! for a cluster of one.
 
 use crate::files::Files;
-use rumormill_core::rollout::{Mark, RolloutId};
+use rumormill_rollout::{Mark, RolloutId};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A node's part in staged rollouts. It supplies the protocol in `rumormill_core::rollout` with the local facts: health,
+//! A node's part in staged rollouts. It supplies the protocol in `rumormill_rollout` with the local facts: health,
 //! consumers, revocations and start marks.
 
 mod error;

@@ -5,9 +5,9 @@
 
 use crate::reserved::Family;
 use rumormill_api::rollouts::Obstacle;
-use rumormill_core::rollout::{Plan, RolloutContext, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
+use rumormill_rollout::{Plan, RolloutContext, Write};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -3,8 +3,8 @@
 //! A canary's rollout also waits here for the consumer's own trial, which tests more than the health checks.
 
 use rumormill_api::reports::{TrialPhase, TrialProgress};
-use rumormill_core::rollout::Checks;
 use rumormill_core::{Duration, Instant, service_name};
+use rumormill_rollout::Checks;
 use std::collections::BTreeMap;
 
 pub const OLD_FILES_ADVICE: &str = "the service depends on the old files; if it keeps a directory open or mounted, as containers \

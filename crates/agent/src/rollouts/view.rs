@@ -4,12 +4,12 @@ use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{
     FailureView, ParticipantState, ParticipantView, RolloutState, RolloutView, StagedValue,
 };
-use rumormill_core::rollout::{
+use rumormill_core::store::Value;
+use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
+use rumormill_rollout::{
     Cause, Circumstance, Failure, INCIDENT_SPAN, REPORT_RETENTION, Report, Stage, Staged, Status,
     failed_value, running_generation,
 };
-use rumormill_core::store::Value;
-use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 
 /// How long a commit that won against a failure is an incident. The two meet only when their partition has healed.
 const CONTESTED_COMMIT_SPAN: Duration = Duration::from_secs(24 * 3_600);

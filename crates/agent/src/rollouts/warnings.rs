@@ -1,8 +1,8 @@
 //! The warnings of a preview: the nodes that a rollout omits, and those that weaken its guarantees.
 
 use rumormill_api::rollouts::RolloutWarning;
-use rumormill_core::rollout::{self, Plan, planned_keys};
 use rumormill_core::{Engine, NodeId, Status, Store, service_name};
+use rumormill_rollout::{self as rollout, Plan, planned_keys};
 use std::collections::BTreeSet;
 
 /// Maximum number of names in a sentence.

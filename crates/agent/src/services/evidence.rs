@@ -3,8 +3,8 @@
 use super::check::{Check, CheckKind};
 use super::registry::{MonitorOwner, ServiceRegistry};
 use crate::checks::RecentRuns;
-use rumormill_core::rollout::{Checks, FailedChecks};
 use rumormill_core::{Duration, Health, Instant, service_name};
+use rumormill_rollout::{Checks, FailedChecks};
 
 /// The reason that a local service is not healthy.
 #[derive(Debug, thiserror::Error)]

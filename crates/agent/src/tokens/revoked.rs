@@ -2,8 +2,8 @@
 
 use super::id::{InvalidTokenId, TokenId};
 use crate::reserved::{Family, apply_write};
-use rumormill_core::rollout::Write;
 use rumormill_core::{Duration, Engine, Instant, Store};
+use rumormill_rollout::Write;
 
 /// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
 pub const TOKEN_LIFETIME_MAX: std::time::Duration = std::time::Duration::from_secs(365 * 24 * 3_600);

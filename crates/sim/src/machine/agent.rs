@@ -6,9 +6,9 @@ use super::environment::MachineContext;
 use super::records::MachineEvent;
 use crate::scenario::RolloutRule;
 use rumormill_core::ordered::Map;
-use rumormill_core::rollout::{self, CheckLog, Checks, Mark, RolloutId, Rollouts, ServiceState};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Generation, Instant, NodeId, Store};
+use rumormill_rollout::{self as rollout, CheckLog, Checks, Mark, RolloutId, Rollouts, ServiceState};
 
 /// A node drops a consumer after this time without a request.
 const CONSUMER_TIMEOUT: Duration = Duration::from_secs(10);

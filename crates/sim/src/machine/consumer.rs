@@ -6,10 +6,10 @@ use super::environment::MachineContext;
 use super::records::MachineEvent;
 use crate::queue::Timer;
 use crate::scenario::{RolloutRule, Symptom};
-use rumormill_core::rollout::consumer::{ConsumerState, Reconnect, Response, Step};
-use rumormill_core::rollout::{self, RolloutId};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Instant};
+use rumormill_rollout::consumer::{ConsumerState, Reconnect, Response, Step};
+use rumormill_rollout::{self as rollout, RolloutId};
 
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const STAGED_POLL_INTERVAL: Duration = Duration::from_millis(250);

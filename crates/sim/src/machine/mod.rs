@@ -14,9 +14,9 @@ pub(crate) use environment::{MachineContext, MachineEnvironment};
 pub(crate) use records::{MachineEvent, MachineRecord};
 
 use crate::scenario::Symptom;
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Instant};
+use rumormill_rollout::RolloutId;
 
 /// Time after which a node or machine that a value has killed starts again.
 const RESTART_DELAY: Duration = Duration::from_secs(2);

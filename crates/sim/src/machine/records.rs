@@ -1,8 +1,8 @@
 //! A log of what happened on the machines, for the checkers.
 
-use rumormill_core::rollout::{Plan, RolloutId, ValueVersion};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Generation, Hlc, Instant, NodeId};
+use rumormill_rollout::{Plan, RolloutId, ValueVersion};
 
 #[derive(Debug, Clone)]
 pub(crate) struct MachineRecord {

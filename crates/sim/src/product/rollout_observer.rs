@@ -9,9 +9,9 @@ use crate::checkers::rollouts::soak::SoakChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::PPM;
 use rumormill_agent::Agent;
-use rumormill_core::rollout::{Plan, RolloutId, Starter, Status, ValueVersion};
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Instant, NodeId, Store, Writer};
+use rumormill_rollout::{Plan, RolloutId, Starter, Status, ValueVersion};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) struct Rollout {

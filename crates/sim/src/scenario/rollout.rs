@@ -2,8 +2,8 @@
 
 use super::{SLOW_MAX, ScenarioError};
 use rumormill_core::Duration;
-use rumormill_core::rollout::{DEADLINE_MAX, Waves};
 use rumormill_core::store::{Key, Value};
+use rumormill_rollout::{DEADLINE_MAX, Waves};
 use serde::{Deserialize, Serialize};
 
 /// Minimum interval of a health check. It exceeds the duration of a check.

@@ -6,9 +6,9 @@ use crate::machine::{
 };
 use crate::scenario::RolloutRule;
 use rumormill_core::Duration;
-use rumormill_core::rollout::consumer::{Offer, Response};
-use rumormill_core::rollout::{Status, ValueVersion};
 use rumormill_core::store::Value;
+use rumormill_rollout::consumer::{Offer, Response};
+use rumormill_rollout::{Status, ValueVersion};
 
 const CHECK_DURATION: Duration = Duration::from_millis(20);
 

@@ -4,9 +4,9 @@ use super::Sim;
 use super::rollouts::latest_rollout_id;
 use crate::machine::{Consumer, MachineEvent, Timer};
 use crate::scenario::{RolloutStep, ScenarioError};
-use rumormill_core::rollout::{self, Options, Proposal, StartError, Starter, Waves};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, NodeId, Store, hash};
+use rumormill_rollout::{self as rollout, Options, Proposal, StartError, Starter, Waves};
 
 /// The name of the modelled service.
 const SERVICE: &str = "app";

@@ -4,9 +4,9 @@ use super::Sim;
 use crate::machine::{LocalFacts, MachineEvent, Timer};
 use crate::scenario::RolloutRule;
 use rumormill_core::engine::Readiness;
-use rumormill_core::rollout::{Action, PREFIX, Report, RolloutId, Status, ValueVersion, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Hlc, NodeId, Store, record};
+use rumormill_rollout::{Action, PREFIX, Report, RolloutId, Status, ValueVersion, Write};
 
 /// Time until a task or a local client reacts to a change.
 const REACTION_TIME: Duration = Duration::from_millis(1);

@@ -190,7 +190,7 @@ async fn start_mark_prevents_a_second_attempt_after_the_report_is_lost() {
     second.shutdown().await;
 
     // This is the state after a crash between saving the mark and sending the report.
-    let id = rumormill_core::rollout::RolloutId::parse(&id).expect("a valid ID");
+    let id = rumormill_rollout::RolloutId::parse(&id).expect("a valid ID");
     let marks = json!({ "started": [{ "stamp": id.stamp.0, "origin": id.origin }] });
     fs::write(directory.join("rollouts.json"), marks.to_string()).expect("write");
     offer(&builder().start().await.expect("start")).await;

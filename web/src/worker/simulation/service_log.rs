@@ -3,8 +3,8 @@
 use crate::protocol::Operation;
 use crate::protocol::service::{CONFIG_KEY, ConfigChange, ServiceFrame};
 use rumormill_core::Instant;
-use rumormill_core::rollout::{Cause, Stage, Status};
 use rumormill_core::store::Key;
+use rumormill_rollout::{Cause, Stage, Status};
 use rumormill_sim::Sim;
 
 /// Maximum number of changes that are kept. It suffices for the preset's script.

@@ -9,8 +9,8 @@ use crate::rollouts::RolloutError;
 use crate::rollouts::survey::UNRESPONSIVE;
 use rumormill_api::rollouts::Obstacle;
 use rumormill_api::shell::operand;
-use rumormill_core::rollout::Plan;
 use rumormill_core::{Instant, NodeId};
+use rumormill_rollout::Plan;
 
 /// Number of further candidates that are surveyed, to replace canaries that have just gone offline.
 const SPARE_CANARIES: usize = 16;

@@ -5,8 +5,8 @@
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, ExtendedScenario, PPM};
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::{Duration, Instant, NodeId};
+use rumormill_rollout::RolloutId;
 use std::collections::BTreeMap;
 
 /// A consumer notices the deadline within one poll.

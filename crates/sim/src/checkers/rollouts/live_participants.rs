@@ -3,7 +3,7 @@
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::NodeId;
-use rumormill_core::rollout::RolloutId;
+use rumormill_rollout::RolloutId;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]

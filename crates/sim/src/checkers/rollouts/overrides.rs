@@ -3,9 +3,9 @@
 
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
-use rumormill_core::rollout::{Plan, RolloutId};
 use rumormill_core::state::hlc::AHEAD_MAX;
 use rumormill_core::{Hlc, Instant, Store};
+use rumormill_rollout::{Plan, RolloutId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]

@@ -5,10 +5,10 @@ use crate::checkers::Bounds;
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep, ServiceBehaviour};
-use rumormill_core::rollout::{DEFAULT_WARM_UP_MAX, Plan, ValueVersion};
 use rumormill_core::state::hlc::AHEAD_MAX;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant};
+use rumormill_rollout::{DEFAULT_WARM_UP_MAX, Plan, ValueVersion};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An upper bound on the time in which a consumer receives and confirms a value, apart from its command.

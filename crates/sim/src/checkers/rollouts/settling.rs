@@ -7,8 +7,8 @@ use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::Machine;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::ExtendedScenario;
-use rumormill_core::rollout::{RolloutId, Stage, Status, planned_keys};
 use rumormill_core::{Duration, Store, Writer};
+use rumormill_rollout::{RolloutId, Stage, Status, planned_keys};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An upper bound on the time until any node has its turn to close a plan.

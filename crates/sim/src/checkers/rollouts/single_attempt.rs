@@ -2,8 +2,8 @@
 
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::{Generation, NodeId};
+use rumormill_rollout::RolloutId;
 use std::collections::BTreeSet;
 
 #[derive(Default)]

@@ -3,9 +3,9 @@
 
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
-use rumormill_core::rollout::{Plan, RolloutId};
 use rumormill_core::store::Value;
 use rumormill_core::{Instant, NodeId};
+use rumormill_rollout::{Plan, RolloutId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]

@@ -9,8 +9,8 @@ use rumormill_agent::tokens::REVOKED_PREFIX;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::{Duration, Health, NodeId, State, Status};
+use rumormill_rollout::RolloutId;
 use std::collections::BTreeSet;
 
 /// The time within which a condition must hold. It allows for the longest redial backoff and rollout.

@@ -4,8 +4,8 @@ use crate::product::cluster::Cluster;
 use crate::product::support::{CONFIG, json_text, key};
 use crate::product::truth::Purge;
 use rumormill_agent::request::{PurgeKey, PurgePrefix};
-use rumormill_core::rollout;
 use rumormill_core::store::{Key, Value};
+use rumormill_rollout as rollout;
 
 impl Cluster {
     /// Purges a key, or a prefix if `name` ends with a slash. The node must accept requests.

@@ -5,7 +5,7 @@ use crate::product::support::{BUNDLE, CONFIG, key};
 use rumormill_agent::request::{AbortRollout, Revoke, StartRollout};
 use rumormill_agent::tokens::TokenId;
 use rumormill_api::rollouts::{RolloutRequest, RolloutState, RolloutView};
-use rumormill_core::rollout::RolloutId;
+use rumormill_rollout::RolloutId;
 
 impl Cluster {
     pub(crate) fn rollout(&self, node: usize) -> Option<RolloutView> {

@@ -12,9 +12,9 @@ use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
 use rumormill_core::engine::{AckId, SeedPolicy, SyncState};
-use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
+use rumormill_rollout::RolloutId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The settings that all machines share.

@@ -14,10 +14,10 @@ use rumormill_agent::services::{
 };
 use rumormill_agent::tokens::Scope;
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
-use rumormill_core::rollout::consumer::Response;
-use rumormill_core::rollout::{self, RolloutId};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Generation, Health, Instance, Instant, Service};
+use rumormill_rollout::consumer::Response;
+use rumormill_rollout::{self as rollout, RolloutId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

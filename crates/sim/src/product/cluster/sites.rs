@@ -16,8 +16,8 @@ use rumormill_agent::services::MonitorOwner;
 use rumormill_agent::tokens::Scope;
 use rumormill_api::reports::ReportResponse;
 use rumormill_api::rollouts::ConsumerView;
-use rumormill_core::rollout::lists_peers;
 use rumormill_core::{Duration, Health, Service};
+use rumormill_rollout::lists_peers;
 use std::task::{Context, Waker};
 
 /// The interval of a site's timer, and the duration of most steps.

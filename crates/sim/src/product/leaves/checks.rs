@@ -9,7 +9,8 @@ use rumormill_agent::request::RemoveLeaf;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::LeafView;
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Duration, State, Store, rollout};
+use rumormill_core::{Duration, State, Store};
+use rumormill_rollout as rollout;
 
 /// It exceeds a heartbeat, and the TTLs of values and of confirmations.
 const IDLE_TIME: Duration = Duration::from_secs(85);

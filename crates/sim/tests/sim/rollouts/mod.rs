@@ -4,8 +4,8 @@ mod participants;
 mod services;
 
 use crate::support::{apply, at, engine, engines, impose, ms, run_for, set, start, within};
-use rumormill_core::rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
 use rumormill_core::store::{Key, Limits, Value};
+use rumormill_rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
 use rumormill_sim::{
     Act, Condition, Defect, ExtendedScenario, RolloutRule, RolloutStep, Scenario, Sim, Symptom,
     check_extended_until_settled, shrink,

@@ -3,8 +3,8 @@ use super::{
     rollout, stage, step, timed_rollout, users_during, users_of, violated_guarantee,
 };
 use crate::support::{apply, engine, ms, run_for, set, within};
-use rumormill_core::rollout::{Cause, Stage, Status};
 use rumormill_core::store::Key;
+use rumormill_rollout::{Cause, Stage, Status};
 use rumormill_sim::{Act, Condition, RolloutRule, RolloutStep, Sim, Symptom, swarm};
 
 /// Starts a rollout whose value halts each machine 24 s after its arrival, which is 4 s after the end of its soak.

@@ -3,7 +3,7 @@ use super::{
     deploy, is_committed, rollout, stage, step, timed_rollout, users_during, users_of,
 };
 use crate::support::{ms, run_for, set, start, within};
-use rumormill_core::rollout::{Cause, Stage};
+use rumormill_rollout::{Cause, Stage};
 use rumormill_sim::{RolloutRule, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom};
 
 fn restarting_service(startup_ms: u64, failures: u32) -> RolloutStep {

@@ -8,7 +8,7 @@ use super::locked_file::LockedFile;
 use super::process::{ExitCause, FinishedProgram, Program, ProgramRole};
 use crate::os::signals::StopSignals;
 use anyhow::{Context, bail};
-use rumormill_core::rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
+use rumormill_rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};

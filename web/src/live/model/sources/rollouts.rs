@@ -3,9 +3,9 @@
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{ParticipantState, RolloutList, RolloutState, RolloutView};
 use rumormill_api::{InstanceView, MemberView};
-use rumormill_core::rollout::ValueVersion;
 use rumormill_core::store::Value;
 use rumormill_core::{Health, Status, service_name};
+use rumormill_rollout::ValueVersion;
 
 /// Minimum time between a response and the next request, in milliseconds.
 const INTERVAL_MIN_MS: u64 = 1_000;

@@ -4,8 +4,8 @@ use crate::args::TargetNode;
 use crate::automation::subscription::{log_outage, log_recovery};
 use crate::support::connect::client;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
-use rumormill_core::rollout::consumer::{RESPONSE_TIMEOUT, Reconnect};
 use rumormill_node::client::{Client, ClientError, RECONNECT_PAUSE};
+use rumormill_rollout::consumer::{RESPONSE_TIMEOUT, Reconnect};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 

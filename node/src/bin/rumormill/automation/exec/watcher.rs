@@ -10,7 +10,7 @@ use crate::support::locked_file::LockedFile;
 use crate::support::runner::next_retry_delay;
 use anyhow::{Context, ensure};
 use rumormill_api::exact::EntryView;
-use rumormill_core::rollout::consumer::Step;
+use rumormill_rollout::consumer::Step;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;

@@ -10,7 +10,7 @@ use crate::os::signals::Hangups;
 use crate::support::runner::sleep_until_some;
 use anyhow::ensure;
 use rumormill_agent::deploy::KEYS_MAX;
-use rumormill_core::rollout::consumer::{GRACE, Step};
+use rumormill_rollout::consumer::{GRACE, Step};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

@@ -7,8 +7,8 @@ use crate::support::runner::Supervisor;
 use rumormill_agent::installer::{Installer, Step};
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::Instant;
-use rumormill_core::rollout::consumer::{GRACE, Reconnect};
 use rumormill_node::client::{Client, ClientError};
+use rumormill_rollout::consumer::{GRACE, Reconnect};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 

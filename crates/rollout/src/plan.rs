@@ -1,12 +1,12 @@
 //! The data that nodes exchange about a rollout. The order of the fields and variants is a stored format.
 
-use crate::id::NodeId;
-use crate::state::hlc::Hlc;
-use crate::store::{Key, Reading, Store, Value};
-use crate::time::{Duration, Instant};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use rumormill_core::id::NodeId;
+use rumormill_core::state::hlc::Hlc;
+use rumormill_core::store::{Key, Reading, Store, Value};
+use rumormill_core::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -48,7 +48,7 @@ pub struct ValueVersion {
 }
 
 impl ValueVersion {
-    pub(super) fn new(value: &Value, stamp: Hlc) -> Self {
+    pub(crate) fn new(value: &Value, stamp: Hlc) -> Self {
         Self { stamp, fingerprint: Self::fingerprint(value) }
     }
 
@@ -170,12 +170,12 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub(super) fn new(cause: Cause, node: Option<&NodeId>, output: &str, at: Instant) -> Self {
+    pub(crate) fn new(cause: Cause, node: Option<&NodeId>, output: &str, at: Instant) -> Self {
         let output = &output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)];
         Self { cause, node: node.cloned(), output: output.into(), at, circumstance: None }
     }
 
-    pub(super) fn from_circumstance(circumstance: Circumstance, node: Option<&NodeId>, at: Instant) -> Self {
+    pub(crate) fn from_circumstance(circumstance: Circumstance, node: Option<&NodeId>, at: Instant) -> Self {
         let cause = match circumstance {
             Circumstance::ParticipantLost => Cause::Deadline,
             Circumstance::TokenRevoked | Circumstance::ConcurrentRollout => Cause::Abort,
@@ -227,7 +227,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// Adds what another node has recorded. The earliest commit and the earliest failure remain.
-    pub(super) fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         self.committed_at = self.committed_at.into_iter().chain(other.committed_at).min();
         let failures = self.failure.take().into_iter().chain(other.failure);
         self.failure = failures.min_by_key(|failure| (failure.at, failure.node.clone()));

@@ -1,4 +1,6 @@
-//! Staged rollouts without a leader.
+//! Staged rollouts without a leader. The agent and the simulator share these decisions.
+//!
+//! **This package is internal, and its interface can change in any version.** Use `rumormill-node`.
 //!
 //! A rollout is a write that is timestamped when it starts, and takes effect only after every participant has run it
 //! successfully. The key keeps its stable value until then, so reverting needs no write to it. Nodes coordinate through
@@ -17,6 +19,11 @@
 //!    copy of the value for operators, which no node stages.
 //!
 //! Nothing here modifies the store or performs I/O. The functions return [`Write`]s, which the driver applies.
+
+#![no_std]
+#![forbid(unsafe_code)]
+
+extern crate alloc;
 
 mod plan;
 mod registers;

@@ -1,9 +1,9 @@
 //! The membership facts on which rollouts depend: which participants run, and whether this node is cut off.
 
-use crate::engine::Engine;
-use crate::id::{Generation, NodeId};
-use crate::membership::{Member, Status};
-use crate::store::Store;
+use rumormill_core::engine::Engine;
+use rumormill_core::id::{Generation, NodeId};
+use rumormill_core::membership::{Member, Status};
+use rumormill_core::store::Store;
 
 /// A node's connection to the rest of its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 //! The health of an instance counts only consecutive failures, and so hides a service that keeps crashing and
 //! restarting. A rollout counts every failure after its warm-up.
 
-use super::context::FailedChecks;
-use crate::time::Instant;
+use crate::context::FailedChecks;
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
+use rumormill_core::time::Instant;
 
 /// Maximum number of failures that a log keeps. A higher threshold acts like this one.
 const FAILURES_MAX: u32 = 1_024;

@@ -3,16 +3,16 @@
 //! Only the latest rollout of a key keeps them, until a purge covers it or the retention ends. Every node checks
 //! its own replica against this rule, so the order in which plans, reports and purges arrive does not matter.
 
-use super::index::PlanIndex;
-use super::plan::RolloutId;
-use super::purge::{erase_losing_plans, erase_plan_output, erase_reports, is_purged};
-use super::registers::{PlanRecord, Write};
-use super::undo::INCIDENT_SPAN;
-use crate::hash::part;
-use crate::ordered::Map;
-use crate::store::{Key, Store};
-use crate::time::{Duration, Instant};
+use crate::index::PlanIndex;
+use crate::plan::RolloutId;
+use crate::purge::{erase_losing_plans, erase_plan_output, erase_reports, is_purged};
+use crate::registers::{PlanRecord, Write};
+use crate::undo::INCIDENT_SPAN;
 use alloc::vec::Vec;
+use rumormill_core::hash::part;
+use rumormill_core::ordered::Map;
+use rumormill_core::store::{Key, Store};
+use rumormill_core::time::{Duration, Instant};
 
 /// How long a node leaves a register to its writer. Duplicate writes are safe, but every node would store all of them.
 /// The delay also allows for a report that arrives before its plan.

@@ -1,10 +1,10 @@
 //! The stored format of plans and reports. Later versions must read these bytes.
 
-use rumormill_core::rollout::{
-    Cause, Circumstance, Failure, Options, Plan, Report, RolloutId, Starter, Status, ValueVersion,
-};
 use rumormill_core::store::{Key, Store, Value};
 use rumormill_core::{Duration, Generation, Hlc, Instant, NodeId};
+use rumormill_rollout::{
+    Cause, Circumstance, Failure, Options, Plan, Report, RolloutId, Starter, Status, ValueVersion,
+};
 
 const PLAN: &[u8] = b"\x05\x07\x01k\x03\x08\x05\x09\x01s\x01\x01\x01a\x0a\x14\x01\x01t";
 

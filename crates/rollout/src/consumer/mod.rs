@@ -11,8 +11,8 @@ mod tests;
 
 use super::context::Rejection;
 use super::plan::{OUTPUT_BYTES_MAX, RolloutId};
-use crate::time::{Duration, Instant};
 use alloc::string::String;
+use rumormill_core::time::{Duration, Instant};
 
 /// How long a command or a lock may delay an urgent step. A bad value can make a command hang.
 pub const GRACE: Duration = Duration::from_secs(2);

@@ -1,11 +1,11 @@
 //! The local facts that a driver supplies: the health of a service, its consumers, the start marks and the members.
 
-use super::plan::RolloutId;
-use crate::id::{Generation, NodeId};
-use crate::store::{Key, Value};
-use crate::time::Instant;
+use crate::plan::RolloutId;
 use alloc::string::String;
 use alloc::vec::Vec;
+use rumormill_core::id::{Generation, NodeId};
+use rumormill_core::store::{Key, Value};
+use rumormill_core::time::Instant;
 
 /// The local inputs of the decisions about a rollout. All times are on the engine's monotonic clock.
 pub trait RolloutContext {

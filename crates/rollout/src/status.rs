@@ -1,11 +1,11 @@
 //! The state of a rollout, as far as one replica shows it.
 
-use super::plan::{Cause, Failure, Outcome, Plan, Report, ValueVersion};
-use super::registers::{PlanRecord, last_report_stamp, read_reports, report_generation};
-use crate::id::{Generation, NodeId};
-use crate::ordered::Map;
-use crate::store::{Key, Store, Value};
-use crate::time::Instant;
+use crate::plan::{Cause, Failure, Outcome, Plan, Report, ValueVersion};
+use crate::registers::{PlanRecord, last_report_stamp, read_reports, report_generation};
+use rumormill_core::id::{Generation, NodeId};
+use rumormill_core::ordered::Map;
+use rumormill_core::store::{Key, Store, Value};
+use rumormill_core::time::Instant;
 
 /// The latest rollout of a key.
 #[derive(Debug, Clone)]
@@ -49,7 +49,7 @@ impl Status {
         Self::new(store, PlanRecord::running(plan, value))
     }
 
-    pub(super) fn new(store: &Store, record: PlanRecord) -> Self {
+    pub(crate) fn new(store: &Store, record: PlanRecord) -> Self {
         let PlanRecord { plan, staged_value: value, mut outcome, .. } = record;
         let reports = read_reports(store, &plan);
         // A node that reports a failure after the plan was stopped does not change the reason.
@@ -113,7 +113,7 @@ impl Status {
     }
 
     /// Returns `true` if `node` is in the first wave that has not passed completely.
-    pub(super) fn is_in_current_wave(&self, node: &NodeId) -> bool {
+    pub(crate) fn is_in_current_wave(&self, node: &NodeId) -> bool {
         let Some(pending) = self.first_pending() else { return false };
         self.plan.waves.iter().any(|wave| wave.contains(pending) && wave.contains(node))
     }

@@ -1,20 +1,20 @@
 //! The operator's commands: start and abort.
 
-use super::plan::{
+use crate::plan::{
     Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, RolloutId, ValueVersion,
 };
-use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys};
-use super::status::Status;
-use super::timer::write_timer;
-use crate::base::record;
-use crate::hash::part;
-use crate::id::NodeId;
-use crate::service_name;
-use crate::store::{Key, RESERVED_PREFIX, Reading, Store, VALUE_BYTES_MAX, Value};
-use crate::time::{Duration, Instant};
+use crate::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys};
+use crate::status::Status;
+use crate::timer::write_timer;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use rumormill_core::hash::part;
+use rumormill_core::id::NodeId;
+use rumormill_core::record;
+use rumormill_core::service_name;
+use rumormill_core::store::{Key, RESERVED_PREFIX, Reading, Store, VALUE_BYTES_MAX, Value};
+use rumormill_core::time::{Duration, Instant};
 
 /// Maximum deadline of a rollout.
 pub const DEADLINE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);

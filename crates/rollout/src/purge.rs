@@ -2,20 +2,20 @@
 //!
 //! An erased register keeps everything on which the protocol decides, so erasing never changes an outcome.
 
-use super::plan::{Cause, Failure, Plan, Report, RolloutId};
-use super::registers::{PlanRecord, REPORT_PREFIX, Write, decode, keys_under};
-use super::status::Status;
-use crate::base::record;
-use crate::store::{Key, Reading, Store, Value};
-use crate::time::Instant;
+use crate::plan::{Cause, Failure, Plan, Report, RolloutId};
+use crate::registers::{PlanRecord, REPORT_PREFIX, Write, decode, keys_under};
+use crate::status::Status;
 use alloc::format;
 use alloc::vec::Vec;
+use rumormill_core::record;
+use rumormill_core::store::{Key, Reading, Store, Value};
+use rumormill_core::time::Instant;
 
 /// A write that erases failure output.
-pub(super) struct Erasure {
-    pub(super) write: Write,
+pub(crate) struct Erasure {
+    pub(crate) write: Write,
     /// The wall-clock time of the earliest failure whose output it erases.
-    pub(super) failed_at: Instant,
+    pub(crate) failed_at: Instant,
 }
 
 /// Returns the writes that erase the latest rollout of `key`: its output, its value unless it is running, and the plans
@@ -42,7 +42,7 @@ pub fn covering_purge_us(plan: &Plan) -> u64 {
 }
 
 /// Returns `true` if the rollout started before its node had received the purge mark `until_us`.
-pub(super) fn is_purged(plan: &Plan, until_us: u64) -> bool {
+pub(crate) fn is_purged(plan: &Plan, until_us: u64) -> bool {
     match plan.options.known_purge_us {
         Some(known_us) => until_us > known_us,
         None => until_us >= plan.id.stamp.0,
@@ -50,7 +50,7 @@ pub(super) fn is_purged(plan: &Plan, until_us: u64) -> bool {
 }
 
 /// Returns the write that keeps only the winner of concurrent plans, if another one has a value or output.
-pub(super) fn erase_losing_plans(records: &[PlanRecord]) -> Option<Write> {
+pub(crate) fn erase_losing_plans(records: &[PlanRecord]) -> Option<Write> {
     let winner = records.iter().map(|record| record.plan.id).max()?;
     if !records.iter().any(|record| record.plan.id != winner && has_value_or_output(record)) {
         return None;
@@ -59,14 +59,14 @@ pub(super) fn erase_losing_plans(records: &[PlanRecord]) -> Option<Write> {
 }
 
 /// Returns the write that erases the output and the failed value in the concurrent records of a key, if they contain any.
-pub(super) fn erase_plan_output(records: &[PlanRecord]) -> Option<Erasure> {
+pub(crate) fn erase_plan_output(records: &[PlanRecord]) -> Option<Erasure> {
     let failed_at = records.iter().filter_map(retained_since).min()?;
     let write = write_without_output(PlanRecord::winning_record(records.to_vec())?)?;
     Some(Erasure { write, failed_at })
 }
 
 /// Returns the writes that erase the output in the reports of the rollout `id`.
-pub(super) fn erase_reports(id: RolloutId, store: &Store, now: Instant) -> Vec<Erasure> {
+pub(crate) fn erase_reports(id: RolloutId, store: &Store, now: Instant) -> Vec<Erasure> {
     let keys = keys_under(store, &format!("{REPORT_PREFIX}{id}:"));
     keys.into_iter().filter_map(|key| erase_report(key, store, now)).collect()
 }

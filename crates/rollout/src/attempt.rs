@@ -1,18 +1,18 @@
 //! One participant's attempt to run the value of a live plan.
 
-use super::context::{Mark, RolloutContext, ServiceState};
-use super::plan::{Cause, Plan};
-use super::status::Status;
-use crate::id::NodeId;
-use crate::time::{Duration, Instant};
+use crate::context::{Mark, RolloutContext, ServiceState};
+use crate::plan::{Cause, Plan};
+use crate::status::Status;
 use alloc::string::String;
 use alloc::vec::Vec;
+use rumormill_core::id::NodeId;
+use rumormill_core::time::{Duration, Instant};
 
 /// Maximum duration of the default warm-up. It bounds the outage that a command causes by waiting for a broken service.
 pub const DEFAULT_WARM_UP_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone)]
-pub(super) enum Attempt {
+pub(crate) enum Attempt {
     NotStarted,
     SavingMark,
     Staging(StagedValueTrial),
@@ -21,7 +21,7 @@ pub(super) enum Attempt {
 
 /// The state of a participant whose consumers have the value.
 #[derive(Debug, Clone)]
-pub(super) struct StagedValueTrial {
+pub(crate) struct StagedValueTrial {
     /// The numbers of the consumers at the start.
     initial_consumer_ids: Vec<u64>,
     /// Checks that start before this time may fail.
@@ -47,7 +47,7 @@ enum TrialPhase {
 }
 
 /// A step of an attempt that the driver or the cluster must learn of.
-pub(super) enum AttemptStep {
+pub(crate) enum AttemptStep {
     SaveMark,
     Start,
     Pass,
@@ -62,7 +62,7 @@ impl AttemptStep {
 
 impl Attempt {
     /// Advances the attempt of `node`. `may_start` returns `false` while the node must not stage the value.
-    pub(super) fn advance(
+    pub(crate) fn advance(
         &mut self,
         node: &NodeId,
         status: &Status,
@@ -107,12 +107,12 @@ impl Attempt {
     }
 
     /// Returns `true` if no other rollout may use the service.
-    pub(super) fn occupies_service(&self) -> bool {
+    pub(crate) fn occupies_service(&self) -> bool {
         matches!(self, Self::SavingMark | Self::Staging(_))
     }
 
     /// Returns the consumers that must use the value, if it is staged.
-    pub(super) fn staged_consumer_ids(&self) -> Option<&[u64]> {
+    pub(crate) fn staged_consumer_ids(&self) -> Option<&[u64]> {
         match self {
             Self::Staging(trial) => Some(&trial.initial_consumer_ids),
             _ => None,

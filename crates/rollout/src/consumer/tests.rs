@@ -1,7 +1,7 @@
 use super::*;
-use crate::rng::Rng;
-use crate::state::hlc::Hlc;
 use alloc::collections::BTreeSet;
+use rumormill_core::rng::Rng;
+use rumormill_core::state::hlc::Hlc;
 
 fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)

@@ -1,8 +1,8 @@
 //! Divides the participants into waves.
 
-use crate::id::NodeId;
 use alloc::vec::Vec;
 use core::str::FromStr;
+use rumormill_core::id::NodeId;
 
 /// The sizes of a rollout's waves, such as `1,10%,100%`.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 //! A staged value is not in the key's history. A rollback that consulted only the history would therefore either miss
 //! the rollout, or go back to the value *before* the stable one.
 
-use super::plan::Cause;
-use super::registers::planned_keys;
-use super::status::{Stage, Status};
-use crate::store::{Key, Store};
-use crate::time::{Duration, Instant};
+use crate::plan::Cause;
+use crate::registers::planned_keys;
+use crate::status::{Stage, Status};
 use alloc::vec::Vec;
+use rumormill_core::store::{Key, Store};
+use rumormill_core::time::{Duration, Instant};
 
 /// How long a rollout that has ended counts as the latest change of its key, and a failed one as an incident.
 pub const INCIDENT_SPAN: Duration = Duration::from_secs(3_600);

@@ -1,20 +1,20 @@
 //! Decides a node's next actions for all plans in its replica.
 
-use super::attempt::{Attempt, AttemptStep};
-use super::context::RolloutContext;
-use super::index::changed_plans;
-use super::plan::{Cause, Circumstance, Failure, Plan, Report, RolloutId, Starter};
-use super::registers::{PlanRecord, Write, closing_write, write_report};
-use super::status::{Stage, Status};
-use super::timer::{is_timer_missing, time_left};
-use crate::hash::part;
-use crate::id::NodeId;
-use crate::service_name;
-use crate::sort::sort_by;
-use crate::store::{ChangeCursor, Store, Value};
-use crate::time::{Duration, Instant};
+use crate::attempt::{Attempt, AttemptStep};
+use crate::context::RolloutContext;
+use crate::index::changed_plans;
+use crate::plan::{Cause, Circumstance, Failure, Plan, Report, RolloutId, Starter};
+use crate::registers::{PlanRecord, Write, closing_write, write_report};
+use crate::status::{Stage, Status};
+use crate::timer::{is_timer_missing, time_left};
 use alloc::string::String;
 use alloc::vec::Vec;
+use rumormill_core::hash::part;
+use rumormill_core::id::NodeId;
+use rumormill_core::service_name;
+use rumormill_core::sort::sort_by;
+use rumormill_core::store::{ChangeCursor, Store, Value};
+use rumormill_core::time::{Duration, Instant};
 
 /// The time between two turns to commit or close a plan. It allows a broadcast and a round of repair.
 const TURN: Duration = Duration::from_secs(2);
@@ -161,7 +161,7 @@ impl Rollouts {
         availability
     }
 
-    pub(super) fn read_plans(&mut self, store: &Store, now: Instant) {
+    pub(crate) fn read_plans(&mut self, store: &Store, now: Instant) {
         for key in changed_plans(&mut self.plan_changes, store).iter() {
             let position = self.active.iter().position(|active| active.record.plan.key == *key);
             let previous = position.map(|position| self.active.remove(position));

@@ -2,16 +2,16 @@
 
 extern crate std;
 
-use super::registers::{closing_write, write_report};
-use super::*;
-use crate::hash::part;
-use crate::id::{Generation, NodeId};
-use crate::state::State;
-use crate::store::{Key, Store, Value};
-use crate::time::{Duration, Instant};
+use crate::registers::{closing_write, write_report};
+use crate::*;
 use alloc::string::String;
 use alloc::{format, vec};
 use core::cell::Cell;
+use rumormill_core::hash::part;
+use rumormill_core::id::{Generation, NodeId};
+use rumormill_core::state::State;
+use rumormill_core::store::{Key, Store, Value};
+use rumormill_core::time::{Duration, Instant};
 
 const KEY: &str = "app/config";
 const PURGE_MARK: &str = "rumormill:purged";
@@ -21,7 +21,7 @@ std::thread_local! {
     static PLAN_READS: Cell<u64> = const { Cell::new(0) };
 }
 
-pub(super) fn count_plan_read() {
+pub(crate) fn count_plan_read() {
     PLAN_READS.set(PLAN_READS.get() + 1);
 }
 
@@ -312,7 +312,7 @@ fn failed_value_is_dropped_if_the_outcome_would_not_fit_beside_it() {
     let mut replica = Replica::with_key("a");
     let plan = replica.start(KEY).unwrap();
     let failure = Failure::new(Cause::Check, None, "", replica.now);
-    let largest = Value::bytes(&vec![1; crate::store::VALUE_BYTES_MAX]).unwrap();
+    let largest = Value::bytes(&vec![1; rumormill_core::store::VALUE_BYTES_MAX]).unwrap();
     replica.apply(closing_write(
         &plan,
         Outcome { committed_at: None, failure: Some(failure) },

@@ -1,12 +1,12 @@
 //! Finds the rollouts whose registers have changed, so that the others cost nothing, however many there are.
 
-use super::plan::RolloutId;
-use super::registers::{PREFIX, PlanRecord, REPORT_PREFIX, keys_under, planned_key, planned_keys};
-use crate::ordered::{Map, Set};
-use crate::store::{ChangeCursor, Key, Store};
+use crate::plan::RolloutId;
+use crate::registers::{PREFIX, PlanRecord, REPORT_PREFIX, keys_under, planned_key, planned_keys};
+use rumormill_core::ordered::{Map, Set};
+use rumormill_core::store::{ChangeCursor, Key, Store};
 
 /// Returns the keys whose plans may have changed since the last call with `cursor`.
-pub(super) fn changed_plans(cursor: &mut ChangeCursor, store: &Store) -> Set<Key> {
+pub(crate) fn changed_plans(cursor: &mut ChangeCursor, store: &Store) -> Set<Key> {
     match store.changed_reserved_keys(cursor) {
         Some(registers) => registers.filter_map(planned_key).collect(),
         None => planned_keys(store, "").into_iter().collect(),
@@ -27,7 +27,7 @@ pub struct Changes {
     /// The rollouts that have been replaced, or whose plans or reports may have changed.
     pub rollouts: Set<RolloutId>,
     /// Whether a reserved key outside rollouts, such as a purge mark, may have changed.
-    pub(super) has_other_keys: bool,
+    pub(crate) has_other_keys: bool,
 }
 
 impl PlanIndex {

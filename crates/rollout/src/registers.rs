@@ -3,16 +3,16 @@
 //! A plan has no TTL, because the expiry of a plan would revive a concurrent one that had lost against it. A report can
 //! expire, because a missing report only prevents progress.
 
-use super::plan::{Cause, Circumstance, Options, Outcome, Plan, Report};
-use crate::base::record;
-use crate::id::{Generation, NodeId};
-use crate::ordered::Map;
-use crate::state::hlc::Hlc;
-use crate::store::{KEY_BYTES_MAX, Key, Merged, Reading, Store, Value, WriteError};
-use crate::time::{Duration, Instant};
+use crate::plan::{Cause, Circumstance, Options, Outcome, Plan, Report};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use rumormill_core::id::{Generation, NodeId};
+use rumormill_core::ordered::Map;
+use rumormill_core::record;
+use rumormill_core::state::hlc::Hlc;
+use rumormill_core::store::{KEY_BYTES_MAX, Key, Merged, Reading, Store, Value, WriteError};
+use rumormill_core::time::{Duration, Instant};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub const REPORT_PREFIX: &str = "rumormill:rollout:report:";
 pub const TIMER_PREFIX: &str = "rumormill:rollout:timer:";
 
 /// Maximum length of a key that can be rolled out, in bytes.
-pub(super) const PLANNED_KEY_BYTES_MAX: usize = KEY_BYTES_MAX - PLAN_PREFIX.len();
+pub(crate) const PLANNED_KEY_BYTES_MAX: usize = KEY_BYTES_MAX - PLAN_PREFIX.len();
 
 /// The amount by which the TTL of a report exceeds the deadline.
 pub const REPORT_RETENTION: Duration = Duration::from_secs(3_600);
@@ -63,15 +63,15 @@ impl Write {
 
 /// The content of a plan's register. Its encoding is followed by a [`PlanTrailer`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct PlanRecord {
-    pub(super) plan: Plan,
+pub(crate) struct PlanRecord {
+    pub(crate) plan: Plan,
     /// The new value, or `None` if the plan is closed.
     #[serde(rename = "value")]
-    pub(super) staged_value: Option<Value>,
-    pub(super) outcome: Outcome,
+    pub(crate) staged_value: Option<Value>,
+    pub(crate) outcome: Outcome,
     /// The value of a failed rollout, until it is erased with the failure's output. It is stored in the trailer.
     #[serde(skip)]
-    pub(super) failed_value: Option<Value>,
+    pub(crate) failed_value: Option<Value>,
 }
 
 /// The fields that 0.3.0 skips. The register contains an extensible record, so new fields go at the end.
@@ -85,7 +85,7 @@ struct PlanTrailer {
 
 impl PlanRecord {
     /// Returns the record with which a rollout starts.
-    pub(super) fn running(plan: Plan, value: Value) -> Self {
+    pub(crate) fn running(plan: Plan, value: Value) -> Self {
         Self { plan, staged_value: Some(value), outcome: Outcome::default(), failed_value: None }
     }
 
@@ -100,7 +100,7 @@ impl PlanRecord {
     }
 
     /// Returns all concurrent records of `key`, or none if one of them has an unknown format.
-    pub(super) fn read_all(store: &Store, key: &Key) -> Vec<Self> {
+    pub(crate) fn read_all(store: &Store, key: &Key) -> Vec<Self> {
         #[cfg(test)]
         super::tests::count_plan_read();
         let Some(register) = plan_key(key) else { return Vec::new() };
@@ -112,7 +112,7 @@ impl PlanRecord {
     }
 
     /// Returns the winning plan, with everything that the records state about it.
-    pub(super) fn winning_record(records: Vec<Self>) -> Option<Self> {
+    pub(crate) fn winning_record(records: Vec<Self>) -> Option<Self> {
         let id = records.iter().map(|record| record.plan.id).max()?;
         let mut copies = records.into_iter().filter(|record| record.plan.id == id);
         let mut winner = copies.next()?;
@@ -125,7 +125,7 @@ impl PlanRecord {
     }
 
     /// Returns the write that stores this record, or `None` if the key or the record is too long.
-    pub(super) fn to_write(&self) -> Option<Write> {
+    pub(crate) fn to_write(&self) -> Option<Write> {
         let circumstance = self.outcome.failure.as_ref().and_then(|failure| failure.circumstance);
         let options = self.plan.options.clone();
         let trailer = PlanTrailer { options, circumstance, failed_value: self.failed_value.clone() };
@@ -136,7 +136,7 @@ impl PlanRecord {
 
 /// Returns the write that replaces a plan's value with its outcome. Every plan from `start` has room for that. A failed
 /// rollout also keeps `value` if both fit.
-pub(super) fn closing_write(plan: &Plan, outcome: Outcome, value: Option<&Value>) -> Option<Write> {
+pub(crate) fn closing_write(plan: &Plan, outcome: Outcome, value: Option<&Value>) -> Option<Write> {
     let cause = outcome.failure.as_ref().map(|failure| failure.cause);
     let has_failed =
         outcome.committed_at.is_none() && !matches!(cause, None | Some(Cause::Abort | Cause::Write));
@@ -167,12 +167,12 @@ pub fn planned_keys(store: &Store, prefix: &str) -> Vec<Key> {
 }
 
 /// Returns the key whose plan is stored in `register`.
-pub(super) fn planned_key(register: &str) -> Option<Key> {
+pub(crate) fn planned_key(register: &str) -> Option<Key> {
     Key::new(register.strip_prefix(PLAN_PREFIX)?).ok()
 }
 
 /// Returns the keys that start with `prefix`, including those that have only tombstones.
-pub(super) fn keys_under(store: &Store, prefix: &str) -> Vec<Key> {
+pub(crate) fn keys_under(store: &Store, prefix: &str) -> Vec<Key> {
     store.scan_from(prefix).map(|(key, _)| key).take_while(|key| key.as_str().starts_with(prefix)).collect()
 }
 
@@ -180,13 +180,13 @@ fn report_key_prefix(plan: &Plan) -> String {
     format!("{REPORT_PREFIX}{}:", plan.id)
 }
 
-pub(super) fn write_report(plan: &Plan, node: &NodeId, report: &Report) -> Write {
+pub(crate) fn write_report(plan: &Plan, node: &NodeId, report: &Report) -> Write {
     let key = Key::new(&format!("{}{node}", report_key_prefix(plan))).expect("a node name is valid in a key");
     let value = Value::bytes(&record::encode(report)).expect("the output of a failure is bounded");
     Write { key, value, ttl: Some(plan.deadline + REPORT_RETENTION), stamp: None }
 }
 
-pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
+pub(crate) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
     let prefix = report_key_prefix(plan);
     let mut reports = Map::new();
     for (key, reading) in store.scan_from(&prefix) {
@@ -202,7 +202,7 @@ pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
 }
 
 /// Returns the generation of the writer of a participant's report.
-pub(super) fn report_generation(store: &Store, plan: &Plan, node: &NodeId) -> Option<Generation> {
+pub(crate) fn report_generation(store: &Store, plan: &Plan, node: &NodeId) -> Option<Generation> {
     let key = Key::new(&format!("{}{node}", report_key_prefix(plan))).ok()?;
     match store.get(&key).next()? {
         Reading::Register { author, .. } => Some(author.generation),
@@ -210,13 +210,13 @@ pub(super) fn report_generation(store: &Store, plan: &Plan, node: &NodeId) -> Op
     }
 }
 
-pub(super) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {
+pub(crate) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {
     let prefix = report_key_prefix(plan);
     let reports = store.register_writes_from(&prefix).take_while(|(key, _)| key.starts_with(&prefix));
     reports.map(|(_, write)| Hlc(write.stamp_us)).max()
 }
 
-pub(super) fn decode<T: DeserializeOwned>(value: &Value) -> Option<T> {
+pub(crate) fn decode<T: DeserializeOwned>(value: &Value) -> Option<T> {
     let Value::Bytes(bytes) = value else { return None };
     record::decode(bytes).ok()
 }

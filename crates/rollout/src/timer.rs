@@ -4,19 +4,19 @@
 //! the TTL of an empty register. That register outlives the deadline, so that a node can distinguish a deadline that has
 //! passed from a register that has not arrived.
 
-use super::plan::{Plan, Starter};
-use super::registers::{REPORT_RETENTION, TIMER_PREFIX, Write};
-use crate::store::{Key, Reading, Store, Value};
-use crate::time::{Duration, Instant};
+use crate::plan::{Plan, Starter};
+use crate::registers::{REPORT_RETENTION, TIMER_PREFIX, Write};
 use alloc::format;
+use rumormill_core::store::{Key, Reading, Store, Value};
+use rumormill_core::time::{Duration, Instant};
 
-pub(super) fn write_timer(plan: &Plan) -> Write {
+pub(crate) fn write_timer(plan: &Plan) -> Write {
     let value = Value::bytes(&[]).expect("an empty value is valid");
     Write { key: timer_key(plan), value, ttl: Some(plan.deadline + REPORT_RETENTION), stamp: None }
 }
 
 /// Returns the time until the deadline, or `None` if the store does not have the timer.
-pub(super) fn time_left(store: &Store, plan: &Plan, now: Instant) -> Option<Duration> {
+pub(crate) fn time_left(store: &Store, plan: &Plan, now: Instant) -> Option<Duration> {
     match store.get(&timer_key(plan)).next()? {
         Reading::Register { expires, .. } => Some(expires?.since(store.unix(now) + REPORT_RETENTION)),
         _ => None,
@@ -24,7 +24,7 @@ pub(super) fn time_left(store: &Store, plan: &Plan, now: Instant) -> Option<Dura
 }
 
 /// Returns `true` if the plan has a timer that has not arrived or has expired. The plans of 0.3.0 have none.
-pub(super) fn is_timer_missing(store: &Store, plan: &Plan) -> bool {
+pub(crate) fn is_timer_missing(store: &Store, plan: &Plan) -> bool {
     plan.options.starter != Starter::Unknown && store.register(&timer_key(plan)).is_none()
 }
 
