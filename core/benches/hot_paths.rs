@@ -124,7 +124,8 @@ fn engine() -> (Engine<Store>, LinkId) {
     for node in 1..MEMBERS {
         members.merge(Member::new(id(node), Generation(1), Status::Alive, Some(address(node))));
     }
-    let config = EngineConfig { address: Some(address(0)), ..EngineConfig::new("bench", id(0)) };
+    let mut config = EngineConfig::new("bench", id(0));
+    config.address = Some(address(0));
     let store = Store::new(id(0), Generation(EPOCH));
     let mut engine = Engine::with_members(config, store, members, 1, NOW).expect("a valid configuration");
     for node in 1..MEMBERS {

@@ -129,9 +129,6 @@ impl Network {
             while let Some(output) = self.engines[node].poll() {
                 self.perform(node, output);
             }
-            while let Some(notice) = self.engines[node].next_notice() {
-                assert!(matches!(notice, Notice::Sync(_)), "node {node} reports a problem: {notice:?}");
-            }
         }
         self.now = self.now + LATENCY;
         for (node, input) in mem::take(&mut self.in_flight) {
@@ -159,7 +156,10 @@ impl Network {
                 let (peer, link) = self.other_ends[&(node, link)];
                 self.in_flight.push((peer, Input::LinkClosed { link, refusal }));
             }
-            Output::Event(_) => {}
+            Output::Notice(notice) => {
+                assert!(matches!(notice, Notice::Sync(_)), "node {node} reports a problem: {notice:?}");
+            }
+            _ => {}
         }
     }
 }

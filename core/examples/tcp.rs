@@ -57,12 +57,10 @@ impl Driver {
         let started_at = std::time::Instant::now();
         let id = NodeId::new(&listen.replace(':', "-"))?;
         let generation = Generation(unix_start.as_millis() as u64);
-        let config = EngineConfig {
-            address: Some(address(listen)?),
-            generation,
-            join: join.map(address).transpose()?.into_iter().collect(),
-            ..EngineConfig::new("tcp", id.clone())
-        };
+        let mut config = EngineConfig::new("tcp", id.clone());
+        config.address = Some(address(listen)?);
+        config.generation = generation;
+        config.join = join.map(address).transpose()?.into_iter().collect();
         let now = Instant::from_micros(unix_start.as_micros() as u64);
         let engine = Engine::new(config, Store::new(id, generation), unix_start.subsec_nanos().into(), now)?;
         let (sender, wakeups) = channel();
@@ -90,11 +88,9 @@ impl Driver {
                     // close the connection.
                     Output::Close { link, .. } => drop(self.links.remove(&link)),
                     Output::Event(event) if !on_event(&event, &self.engine) => return Ok(()),
-                    Output::Event(_) => {}
+                    Output::Notice(notice) => eprintln!("{notice:?}"),
+                    _ => {}
                 }
-            }
-            while let Some(notice) = self.engine.next_notice() {
-                eprintln!("{notice:?}");
             }
             let left = self.engine.deadline().map_or(u64::MAX, |at| at.since(self.now()).as_micros());
             let wakeup = self.wakeups.recv_timeout(Duration::from_micros(left));

@@ -117,12 +117,13 @@
 //!                     }
 //!                 }
 //!                 Output::Event(event) => println!("node {here}: {event:?}"),
+//!                 // Notices report progress, and mistakes in a transport or a state.
+//!                 Output::Notice(notice) => {
+//!                     println!("node {here}: {notice:?}");
+//! #                   assert!(matches!(notice, rumormill_core::Notice::Sync(_)));
+//!                 }
+//!                 _ => {}
 //!             }
-//!         }
-//!         // Notices report progress, and mistakes in a transport or a state.
-//!         while let Some(notice) = nodes[here].next_notice() {
-//!             println!("node {here}: {notice:?}");
-//! #           assert!(matches!(notice, rumormill_core::engine::Notice::Sync(_)));
 //!         }
 //!     }
 //!     // Advance the clock to the earliest deadline. A real driver sleeps instead.
@@ -165,7 +166,7 @@ pub use base::{hash, ordered};
 #[doc(hidden)]
 pub use base::{record, rng, sort};
 pub use engine::event::{self, Event, TraceEvent, TraceRecord};
-pub use engine::{Engine, ForgetError, Input, LeaveError, Output};
+pub use engine::{Engine, ForgetError, Input, LeaveError, Notice, Output};
 pub use membership::{
     CheckResult, Health, Instance, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status,
     TaggedAddress, Tags, TtlCheck, Weights,

@@ -79,7 +79,7 @@ impl Mode {
 
 /// How a node detects a member whose process has exited while its machine is still running.
 ///
-/// See [`Engine::set_crash_detection`](crate::Engine::set_crash_detection).
+/// See [`EngineConfig::crash_detection`].
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CrashDetection {
@@ -106,7 +106,7 @@ impl CrashDetection {
 
 /// The size of the batches in which a node sends the data that a peer is missing. A peer requests one batch in each round trip.
 ///
-/// See [`Engine::set_batch_size`](crate::Engine::set_batch_size).
+/// See [`EngineConfig::batch_size`].
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum BatchSize {
@@ -122,7 +122,7 @@ pub enum BatchSize {
 
 /// Whether the rate limiter applies to the messages that carry acknowledged writes.
 ///
-/// See [`Engine::set_ack_limit`](crate::Engine::set_ack_limit).
+/// See [`EngineConfig::ack_limit`].
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AckLimit {
@@ -145,6 +145,19 @@ impl AckLimit {
             Self::Limited => false,
         }
     }
+}
+
+/// Whether a node that has never synchronised waits for its cluster, in the state [`Starting`](crate::engine::SyncState::Starting).
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum SeedPolicy {
+    /// A node that finds no peer assumes that it is the first of its cluster.
+    #[default]
+    Optional,
+    /// A node that has a seed besides itself waits until it has found a synced peer, or until all seeds have responded.
+    OtherSeeds,
+    /// Like `OtherSeeds`, but a node without such a seed waits for any peer.
+    Required,
 }
 
 macro_rules! words {
@@ -410,7 +423,13 @@ pub enum FirstRound {
     After(Duration),
 }
 
-/// The startup configuration of an engine.
+/// The default of [`EngineConfig::outbound_peers_max`].
+pub const OUTBOUND_PEERS_MAX: u32 = 512;
+/// The longest [`EngineConfig::heartbeat`] that a node applies.
+pub const HEARTBEAT_MAX: Duration = Duration::from_secs(3_600);
+
+/// The startup configuration of an engine. Create it with [`new`](Self::new), and then change its fields.
+#[non_exhaustive]
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
     /// The cluster name. Links to nodes of a different cluster are rejected.
@@ -427,6 +446,37 @@ pub struct EngineConfig {
     pub tuning: Tuning,
     /// The time of the first gossip round.
     pub first_round: FirstRound,
+    /// Whether a node that starts without data waits for its cluster. By default it does not.
+    pub seed_policy: SeedPolicy,
+    /// The time without progress after which a syncing node becomes ready but
+    /// [incomplete](crate::engine::SyncState::Incomplete). Defaults to 120 s.
+    pub sync_timeout: Duration,
+    /// The tag that contains each member's zone. A broadcast then crosses to each other zone only once.
+    ///
+    /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
+    pub zone_tag: String,
+    /// Whether refused connections let this node mark a member as down before the suspicion timeout.
+    ///
+    /// All nodes should use the same setting, because a node accepts its peers' reports that a member is down.
+    pub crash_detection: CrashDetection,
+    /// Whether the batches of first syncs, repairs and handoffs grow on fast links.
+    ///
+    /// With [`BatchSize::Growing`], the driver must call [`on_link_progress`](crate::Engine::on_link_progress), because a link
+    /// can slow down while it carries a large batch.
+    pub batch_size: BatchSize,
+    /// Whether acknowledged writes are subject to the rate limiter.
+    pub ack_limit: AckLimit,
+    /// The number of [outbound-only](crate::Engine::outbound_only) peers that this node accepts. They do not count towards
+    /// [`Tuning::links_max`]. Defaults to [`OUTBOUND_PEERS_MAX`].
+    pub outbound_peers_max: u32,
+    /// The interval at which an idle outbound-only node probes each hub. A long one saves traffic on a metered link.
+    ///
+    /// Writes are still sent immediately, but both ends take up to that much longer to notice a silent failure. With zero,
+    /// which is the default, the node probes a hub in each round. Other kinds of nodes ignore the setting.
+    pub heartbeat: Duration,
+    /// Whether an outbound-only node ignores the addresses of members, for example because its seeds are reverse proxies
+    /// in front of a private network. Other kinds of nodes ignore the setting.
+    pub dials_only_seeds: bool,
     /// Whether to emit an event for every message sent or received.
     pub tracing: bool,
     /// Whether to imitate a future protocol version, for testing rolling upgrades. The node then appends an
@@ -445,6 +495,15 @@ impl EngineConfig {
             join: Vec::new(),
             tuning: Tuning::default(),
             first_round: FirstRound::default(),
+            seed_policy: SeedPolicy::default(),
+            sync_timeout: Duration::from_secs(120),
+            zone_tag: String::new(),
+            crash_detection: CrashDetection::default(),
+            batch_size: BatchSize::default(),
+            ack_limit: AckLimit::default(),
+            outbound_peers_max: OUTBOUND_PEERS_MAX,
+            heartbeat: Duration::ZERO,
+            dials_only_seeds: false,
             tracing: false,
             preview: false,
         }

@@ -69,14 +69,16 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Record<T> {
 }
 
 /// Serde adapter that encodes a field as a record.
-pub(crate) mod one {
+pub mod one {
     use super::{Deserialize, DeserializeOwned, Record, Serialize, Serializer};
 
-    pub(crate) fn serialize<T: Serialize, S: Serializer>(value: &T, s: S) -> Result<S::Ok, S::Error> {
+    /// Encodes `value` as a record.
+    pub fn serialize<T: Serialize, S: Serializer>(value: &T, s: S) -> Result<S::Ok, S::Error> {
         Record(value).serialize(s)
     }
 
-    pub(crate) fn deserialize<'de, T, D>(d: D) -> Result<T, D::Error>
+    /// Decodes a record.
+    pub fn deserialize<'de, T, D>(d: D) -> Result<T, D::Error>
     where
         T: DeserializeOwned,
         D: serde::Deserializer<'de>,

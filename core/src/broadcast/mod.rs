@@ -78,13 +78,13 @@ const RESEND_WINDOW: Duration = Duration::from_secs(1);
 const TREE_FOR: Duration = Duration::from_secs(60);
 
 impl<S: State> Broadcast<S> {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub(crate) fn new(config: &EngineConfig, now: Instant) -> Self {
         Self {
             plumtree: Plumtree::default(),
             recent_writes: RecentWrites::default(),
             throttle: TopologyThrottle::new(now),
             may_miss_members_until: Instant::ZERO,
-            zones: Zones::default(),
+            zones: Zones::new(&config.zone_tag),
             recently_forwarded: VecDeque::new(),
             tree_fallback_until: None,
         }
@@ -102,11 +102,6 @@ impl<S: State> Broadcast<S> {
     pub(crate) fn forget_writes(&mut self) {
         self.recently_forwarded.clear();
         self.recent_writes = RecentWrites::default();
-    }
-
-    /// Sets the name of the zone tag. It takes effect on the next call to `refresh_zones`.
-    pub(crate) fn set_zone_tag(&mut self, tag: &str) {
-        self.zones.set_tag(tag);
     }
 
     /// Brings the zones up to date with the member list. Must be called before targets are selected.

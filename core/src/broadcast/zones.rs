@@ -24,7 +24,7 @@ pub(crate) struct Zones {
     rings: Vec<Vec<NodeId>>,
 }
 
-/// The values that determine the rings, apart from the zone tag.
+/// The values that determine the rings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct RingInputs {
     members_hash: StateHash,
@@ -32,13 +32,11 @@ struct RingInputs {
 }
 
 impl Zones {
-    /// Sets the name of the zone tag. It takes effect on the next call to `rebuild_if_changed`.
-    pub(crate) fn set_tag(&mut self, tag: &str) {
-        self.zone_tag_name = tag.into();
-        self.built_from = None;
+    pub(crate) fn new(zone_tag_name: &str) -> Self {
+        Self { zone_tag_name: zone_tag_name.into(), ..Self::default() }
     }
 
-    /// Rebuilds the rings if the member list, the tag or the link limit has changed.
+    /// Rebuilds the rings if the member list or the link limit has changed.
     pub(crate) fn rebuild_if_changed(&mut self, members: &Members, links_max: u32) {
         let inputs = RingInputs { members_hash: members.hash(), links_max };
         if self.built_from == Some(inputs) {
@@ -148,8 +146,7 @@ mod tests {
     fn untagged_members_form_one_zone() {
         let members =
             list(&[("a", Some("eu")), ("b", None), ("c", Some("us")), ("d", None), ("e", Some("eu"))]);
-        let mut zones = Zones::default();
-        zones.set_tag("zone");
+        let mut zones = Zones::new("zone");
         zones.rebuild_if_changed(&members, 64);
         assert_eq!(["a", "b", "c", "d"].map(|of| ring(&zones, of, &members)), ["ae", "bd", "c", "bd"]);
         assert_eq!(
@@ -157,7 +154,7 @@ mod tests {
             ["bc", "ac", "ba", "ec"]
         );
         assert_eq!(gateways(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
-        zones.set_tag("");
+        let mut zones = Zones::new("");
         zones.rebuild_if_changed(&members, 64);
         assert_eq!(
             (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
@@ -173,8 +170,7 @@ mod tests {
                 |id: &NodeId| if suspects.contains(id.as_str()) { Status::Suspect } else { Status::Alive };
             let members =
                 all.iter().map(|member| Member { status: status(&member.id), ..member.clone() }).collect();
-            let mut zones = Zones::default();
-            zones.set_tag("zone");
+            let mut zones = Zones::new("zone");
             zones.rebuild_if_changed(&members, 64);
             assert_eq!(gateways(&zones, "a", &members, "b"), expected, "suspects: {suspects}");
         }
@@ -183,8 +179,7 @@ mod tests {
     #[test]
     fn zones_share_rings_if_their_gateways_do_not_fit() {
         let members = list(&["a", "b", "c", "d", "e", "f"].map(|name| (name, Some(name))));
-        let mut zones = Zones::default();
-        zones.set_tag("zone");
+        let mut zones = Zones::new("zone");
         for (links_max, own, others) in [(16, "a", "bcdef"), (8, "ab", "ce"), (4, "abcdef", "")] {
             zones.rebuild_if_changed(&members, links_max);
             assert_eq!(ring(&zones, "a", &members), own);
@@ -196,8 +191,7 @@ mod tests {
     fn single_zone_uses_one_ring_and_no_gateways() {
         for zone in [None, Some("eu")] {
             let members = list(&[("a", zone), ("b", zone), ("c", zone)]);
-            let mut zones = Zones::default();
-            zones.set_tag("zone");
+            let mut zones = Zones::new("zone");
             zones.rebuild_if_changed(&members, 64);
             assert_eq!(
                 (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),

@@ -1,6 +1,7 @@
 //! The inputs that a driver passes to the engine, and the outputs that it performs.
 
 use super::event::Event;
+use super::notice::Notice;
 use crate::id::{Address, LinkId, NodeId};
 use crate::wire::{CloseReason, Codec};
 use alloc::borrow::Cow;
@@ -14,7 +15,7 @@ use bytes::Bytes;
 ///
 /// | Rule | Otherwise |
 /// |---|---|
-/// | Give each accepted link its own [`LinkId::Accepted`], from a counter. The dialling node's number is not unique. | The engine closes the link, and reports [`Notice::LinkIdReused`](super::Notice::LinkIdReused). |
+/// | Give each accepted link its own [`LinkId::Accepted`], from a counter. The dialling node's number is not unique. | The engine closes the link, and reports [`Notice::LinkIdReused`]. |
 /// | Report the result of each [`Output::Dial`], and fail a dial that takes more than a few seconds. | The engine has no timeout for dials, so it never dials that peer again. |
 /// | Pass [`LinkUp`](Self::LinkUp) before a link's first frame, and report each link that breaks. | The link is closed or remains unusable. |
 /// | Deliver a link's frames whole, once and in order. A frame can have [8 MiB](crate::wire::FRAME_BYTES_MAX). | A lost or overtaken handshake closes the link, possibly as a wrong protocol version, and so does a repeated one. Dropping all large frames prevents repair. |
@@ -23,6 +24,7 @@ use bytes::Bytes;
 ///
 /// If a frame cannot be delivered, report the link as down. Anti-entropy repairs an occasional silent loss after the handshake,
 /// but [`Strategy::Tree`](crate::Strategy::Tree) has no anti-entropy.
+#[non_exhaustive]
 #[derive(Debug, Clone)]
 pub enum Input {
     /// A dialled or accepted link is ready to carry frames.
@@ -110,6 +112,9 @@ pub enum LinkFailure {
 }
 
 /// An action that the driver must perform, returned by [`Engine::poll`](crate::Engine::poll).
+///
+/// Later versions may add variants, which a driver can ignore.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
     /// Open a link, and report the result as [`Input::LinkUp`], [`Input::LinkFailed`] or [`Input::LinkDown`].
@@ -135,4 +140,6 @@ pub enum Output {
     },
     /// Deliver an event to the application.
     Event(Event),
+    /// Handle a result or a problem. A driver that has no other use for a notice should log it.
+    Notice(Notice),
 }

@@ -19,13 +19,12 @@
 // | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 // | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
 // | `guard_hooks`, `preview` | the calls with which the agent holds back old data, imitating a future version |
-// | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
+// | `instantiate` | shorter debug builds |
 
 mod membership;
 mod replication;
 mod connections;
 mod commands;
-mod compat;
 mod dispatch;
 mod deadline;
 pub mod event;
@@ -45,14 +44,15 @@ mod stats;
 mod status;
 mod urgency;
 
+pub use crate::config::{HEARTBEAT_MAX, OUTBOUND_PEERS_MAX};
 #[doc(hidden)]
 pub use crate::membership::detector::Suspicion;
-pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
-pub use crate::sync::first_sync::{ALONE_MIN, SeedPolicy, SyncState, SyncStatus};
-pub use connections::hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
+pub use crate::sync::acks::{ACKS_TIMEOUT, AckId};
+pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
+pub use connections::hub::OutboundPeer;
 #[doc(hidden)]
 pub use connections::links::PASSING_LINKS;
-pub use connections::outbound_only::{HEARTBEAT_MAX, redials_without_backoff};
+pub use connections::outbound_only::redials_without_backoff;
 #[doc(hidden)]
 pub use deadline::{Due, Watchdog};
 #[doc(hidden)]
@@ -65,7 +65,7 @@ pub use replication::readiness::{Readiness, ReplicationStall};
 pub use stats::{Stats, TrafficCounters};
 
 use crate::broadcast::Broadcast;
-use crate::config::{AckLimit, BatchSize, ConfigError, EngineConfig, FirstRound};
+use crate::config::{ConfigError, EngineConfig, FirstRound};
 use crate::engine::event::Event;
 use crate::id::{Address, NodeId};
 use crate::membership::{Member, MemberMap, Members, Membership, Status};
@@ -95,7 +95,7 @@ use membership::name_conflict::NameClaimant;
 /// | Methods | Purpose |
 /// |---|---|
 /// | [`new`](Self::new) | Creates the engine |
-/// | [`handle`](Self::handle), [`poll`](Self::poll), [`next_notice`](Self::next_notice), [`deadline`](Self::deadline) | Drive it, in the order below |
+/// | [`handle`](Self::handle), [`poll`](Self::poll), [`deadline`](Self::deadline) | Drive it, in the order below |
 /// | [`write`](Self::write), or [`set`](Self::set) for a [`Store`](crate::Store) | Change the state |
 /// | [`state`](Self::state), [`members`](Self::members) | Read the state and the member list |
 /// | [`join`](Self::join), [`leave`](Self::leave) | Add a seed node, and leave the cluster |
@@ -108,10 +108,9 @@ use membership::name_conflict::NameClaimant;
 ///    [`Input::Timeout`] if the deadline has been reached. Commands such as [`write`](Self::write),
 ///    [`join`](Self::join) and [`leave`](Self::leave) also belong in this step.
 /// 2. Call [`poll`](Self::poll) until it returns `None`, and perform each [`Output`] in order.
-/// 3. Optionally, call [`next_notice`](Self::next_notice) until it returns `None`.
-/// 4. Call [`deadline`](Self::deadline), and wait until that time or until the next event or command.
+/// 3. Call [`deadline`](Self::deadline), and wait until that time or until the next event or command.
 ///
-/// Steps 2 and 4 are required after construction and after any call in step 1, because each of those can
+/// Steps 2 and 3 are required after construction and after any call in step 1, because each of those can
 /// produce output and move the deadline. Several calls in step 1 may precede them, which lets the engine
 /// combine updates into fewer messages. Methods that take `&self` can be called at any time.
 ///
@@ -144,8 +143,6 @@ pub struct Engine<S: State> {
     cluster_merge_detection: ClusterMergeDetection,
     ack_waits: AckWaits,
     ack_requests: AckRequests,
-    ack_limit: AckLimit,
-    batch_size: BatchSize,
     /// `None` if the driver does not compare epochs.
     epoch_id: Option<u32>,
     /// `None` if the driver does not compare the identities of clusters.
@@ -183,7 +180,6 @@ pub struct Engine<S: State> {
     /// Whether the outboxes may have changed since they were last flushed.
     must_flush_outboxes: bool,
     outputs: VecDeque<Output>,
-    notices: VecDeque<Notice>,
     stats: Stats,
 }
 
@@ -228,10 +224,10 @@ impl<S: State> Engine<S> {
             outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
             stall_detector: StallDetector::new(),
-            first_sync: FirstSync::new(has_data, now),
+            first_sync: FirstSync::new(&config, has_data, now),
             caught_up_at: None,
             instance_lists: InstanceLists::default(),
-            broadcast: Broadcast::new(now),
+            broadcast: Broadcast::new(&config, now),
             seeds: Seeds::default(),
             uplinks: None,
             comparison_pause: replication::comparison_pause::ComparisonPause::default(),
@@ -242,8 +238,6 @@ impl<S: State> Engine<S> {
             cluster_merge_detection: ClusterMergeDetection::default(),
             ack_waits: AckWaits::default(),
             ack_requests: AckRequests::default(),
-            ack_limit: AckLimit::default(),
-            batch_size: BatchSize::default(),
             epoch_id: None,
             cluster_fingerprint: None,
             last_blind_refutation_at: now,
@@ -266,7 +260,6 @@ impl<S: State> Engine<S> {
             unreplicated_key_count: 0,
             must_flush_outboxes: false,
             outputs: VecDeque::new(),
-            notices: VecDeque::new(),
             stats: Stats::default(),
             rng,
             config,
@@ -361,7 +354,7 @@ impl<S: State> Engine<S> {
         }
         self.outboxes.clear_all();
         self.finish_ack_waits(true, self.now);
-        self.broadcast = Broadcast::new(self.now);
+        self.broadcast = Broadcast::new(&self.config, self.now);
         self.lifecycle = Lifecycle::Stopped;
         self.emit(Event::Stopped);
     }

@@ -1,18 +1,12 @@
-//! Engine events that were added after [`Event`](crate::Event) was frozen.
-//!
-//! `Event` and [`Output`](crate::Output) are exhaustive and released, so they cannot gain variants. New
-//! events are variants of [`Notice`] and have their own queue. They are not part of traces.
+//! Notices: results and problems that the engine reports to its driver. Unlike an [`Event`](crate::Event), a notice is not part of traces.
 
-use super::Engine;
+use super::{Engine, Output};
 use crate::id::{Address, LinkId, NodeId};
 use crate::state::State;
-use crate::sync::acks::AckEvent;
+use crate::sync::acks::AckId;
 use crate::sync::first_sync::SyncState;
 use alloc::string::String;
 use alloc::vec::Vec;
-
-/// Maximum number of unread notices, not counting acknowledgements. Drivers written for 0.1 never read the queue.
-const NOTICES_MAX: usize = 64;
 
 /// The end of a notice about the encoding of a state's types.
 pub(super) const ENCODING_ADVICE: &str = "a state's digest and delta must not skip, flatten or leave untagged any field, and must be the same on all nodes";
@@ -21,7 +15,7 @@ pub(super) const ENCODING_ADVICE: &str = "a state's digest and delta must not sk
 pub(super) const SECOND_HANDSHAKE: &str =
     "received a second handshake; the transport must deliver each frame once, and only on its own link";
 
-/// An event returned by [`Engine::next_notice`]. Later versions may add variants.
+/// The content of an [`Output::Notice`].
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
@@ -42,8 +36,14 @@ pub enum Notice {
         /// The member.
         node: NodeId,
     },
-    /// A wait for acknowledgements has ended, or needs the driver to query a peer.
-    Ack(AckEvent),
+    /// A [wait for acknowledgements](Engine::request_acks) has ended.
+    #[non_exhaustive]
+    Acks {
+        /// The wait.
+        id: AckId,
+        /// The number of peers that acknowledged the writes, up to the requested number.
+        acks: u32,
+    },
     /// This [outbound-only](Engine::outbound_only) node has gained or lost a hub.
     #[non_exhaustive]
     HubsChanged {
@@ -66,7 +66,7 @@ pub enum Notice {
         /// The address that the member advertises.
         address: Address,
     },
-    /// This hub has reached its [limit](Engine::set_outbound_peers_max), and has rejected an outbound-only node. A node
+    /// This hub has reached its [limit](crate::EngineConfig::outbound_peers_max), and has rejected an outbound-only node. A node
     /// whose limit is 0 does not report this.
     #[non_exhaustive]
     OutboundPeerRejected {
@@ -113,71 +113,8 @@ pub enum Notice {
     },
 }
 
-impl Notice {
-    pub(super) fn is_ack(&self) -> bool {
-        matches!(self, Self::Ack(_))
-    }
-}
-
 impl<S: State> Engine<S> {
-    /// Returns the oldest unread notice. Call this after [`poll`](Self::poll) has returned `None`.
-    ///
-    /// The engine never drops a [`Notice::Ack`], so a driver that uses [`request_acks`](Self::request_acks) must read
-    /// the notices. Of the other notices, the engine keeps the latest 64.
-    pub fn next_notice(&mut self) -> Option<Notice> {
-        self.notices.pop_front()
-    }
-
     pub(super) fn queue_notice(&mut self, notice: Notice) {
-        let is_droppable = |notice: &Notice| !notice.is_ack();
-        if is_droppable(&notice) {
-            let unread = self.notices.iter().filter(|notice| is_droppable(notice)).count();
-            if unread == NOTICES_MAX {
-                self.take_notice(is_droppable);
-            }
-        }
-        self.notices.push_back(notice);
-    }
-
-    /// Removes the oldest notice that satisfies `is_wanted`.
-    pub(super) fn take_notice(&mut self, is_wanted: fn(&Notice) -> bool) -> Option<Notice> {
-        let position = self.notices.iter().position(is_wanted)?;
-        self.notices.remove(position)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{EngineConfig, Generation, Instant, Store};
-    use core::iter::from_fn;
-
-    const WAITS: usize = 3 * NOTICES_MAX;
-
-    fn engine_with_unread_notices() -> Engine<Store> {
-        let id = NodeId::new("a").expect("a valid name");
-        let store = Store::new(id.clone(), Generation(1));
-        let mut engine =
-            Engine::new(EngineConfig::new("test", id), store, 1, Instant::ZERO).expect("an engine");
-        for _ in 0..WAITS {
-            engine.request_acks(1, Instant::ZERO);
-            while engine.poll().is_some() {}
-            engine.queue_notice(Notice::Sync(SyncState::Syncing));
-        }
-        engine
-    }
-
-    #[test]
-    fn full_queue_drops_no_acknowledgement() {
-        let mut engine = engine_with_unread_notices();
-        assert_eq!(engine.notices.len(), WAITS + NOTICES_MAX);
-        assert_eq!(from_fn(|| engine.next_notice()).filter(Notice::is_ack).count(), WAITS);
-    }
-
-    #[test]
-    fn poll_notice_leaves_acknowledgements_to_poll_ack() {
-        let mut engine = engine_with_unread_notices();
-        assert_eq!(from_fn(|| engine.poll_notice()).count(), NOTICES_MAX);
-        assert_eq!(from_fn(|| engine.poll_ack()).count(), WAITS);
+        self.outputs.push_back(Output::Notice(notice));
     }
 }

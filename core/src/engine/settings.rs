@@ -1,7 +1,7 @@
 //! Changes the seeds and the settings of a running engine.
 
 use super::{Engine, Lifecycle};
-use crate::config::{BatchSize, ConfigError, CrashDetection, Tuning};
+use crate::config::{BatchSize, ConfigError, Tuning};
 use crate::id::{Address, NodeId};
 use crate::state::State;
 use crate::time::Instant;
@@ -45,7 +45,8 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if no node has responded yet at one of the seeds with which this node started.
-    pub(crate) fn has_unanswered_seed(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_unanswered_seed(&self) -> bool {
         self.seeds.has_unanswered_from_startup()
     }
 
@@ -108,27 +109,10 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Sets the tag that contains each member's zone. A broadcast then crosses to each other zone only once.
-    ///
-    /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
-    pub fn set_zone_tag(&mut self, tag: &str) {
-        self.broadcast.set_zone_tag(tag);
-    }
-
-    /// Sets whether refused connections let this node mark a member as down before the suspicion timeout.
-    ///
-    /// Defaults to [`CrashDetection::Auto`]. All nodes should use the same setting, because a node accepts its
-    /// peers' reports that a member is down.
-    pub fn set_crash_detection(&mut self, detection: CrashDetection) {
-        self.membership.crash_detection = detection;
-    }
-
-    /// Sets whether the batches of first syncs, repairs and handoffs grow on fast links. Defaults to [`BatchSize::Fixed`].
-    ///
-    /// Call this before the first input, because the handshake announces the setting. With [`BatchSize::Growing`], the driver must
-    /// call [`on_link_progress`](Self::on_link_progress), because a link can slow down while it carries a large batch.
+    /// Changes [`batch_size`](crate::EngineConfig::batch_size). Links that are open keep what their handshake announced.
+    #[doc(hidden)]
     pub fn set_batch_size(&mut self, size: BatchSize) {
-        self.batch_size = size;
+        self.config.batch_size = size;
     }
 
     /// Enables or disables the events for sent and received messages.

@@ -21,7 +21,8 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the members that have an established link.
-    pub(crate) fn linked_members(&self) -> impl Iterator<Item = &Member> {
+    #[doc(hidden)]
+    pub fn linked_members(&self) -> impl Iterator<Item = &Member> {
         self.links.peers_with_features().filter_map(|(peer, _)| self.members().member(peer))
     }
 

@@ -6,7 +6,6 @@ use super::list::Members;
 use super::member::Member;
 use super::own_metadata::OwnMetadata;
 use super::redial::Redials;
-use crate::config::CrashDetection;
 use crate::id::{Incarnation, NodeId};
 use crate::ordered::{Map, Set};
 use crate::time::{Duration, Instant};
@@ -22,7 +21,6 @@ pub(crate) struct Membership {
     pub(super) death_reports: DeathReports,
     pub(super) absent: AbsentMembers,
     pub(super) refused_dials: RefusedDials,
-    pub(crate) crash_detection: CrashDetection,
     pub(crate) metadata: OwnMetadata,
     /// The incarnation with which this node refuted another node's claim to its name.
     pub(super) name_claim_refuted_with: Option<Incarnation>,

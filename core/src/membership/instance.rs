@@ -204,7 +204,7 @@ impl Instance {
     }
 
     /// Returns the service with the health that other nodes report for it.
-    pub(crate) fn service_with_effective_health(&self, status: Status) -> Service {
+    pub fn service_with_effective_health(&self, status: Status) -> Service {
         match self.held_down(status) {
             Some(reason) => self.service.clone().with_health(Health::Down, reason),
             None => self.service.clone(),

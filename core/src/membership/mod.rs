@@ -36,7 +36,7 @@ pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
 pub(crate) use refused::{CONFIRMERS, TRY_EVERY};
 pub(crate) use refutation::OwnRecordVerdict;
 
-use crate::config::{CrashDetection, Tuning};
+use crate::config::Tuning;
 use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
@@ -66,7 +66,6 @@ impl Membership {
             death_reports: DeathReports::default(),
             absent: AbsentMembers::default(),
             refused_dials: RefusedDials::default(),
-            crash_detection: CrashDetection::default(),
             metadata,
             name_claim_refuted_with: None,
             last_status_request_target: None,

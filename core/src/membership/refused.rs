@@ -8,7 +8,7 @@
 
 use super::data::Membership;
 use super::member::{Member, Status};
-use crate::config::Tuning;
+use crate::config::EngineConfig;
 use crate::id::NodeId;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
@@ -29,8 +29,8 @@ impl Membership {
     ///
     /// It does not count if the member has an extended probe timeout, for example after refuting a suspicion,
     /// because something between the nodes is then the likely cause.
-    pub(crate) fn is_refused_dial_crash_evidence(&self, id: &NodeId, tuning: &Tuning) -> bool {
-        self.crash_detection.trusts_refused_connections(tuning)
+    pub(crate) fn is_refused_dial_crash_evidence(&self, id: &NodeId, config: &EngineConfig) -> bool {
+        config.crash_detection.trusts_refused_connections(&config.tuning)
             && !self.own().is_client()
             && self.list.is_active(id)
             && !self.detector.has_extended_timeout(id)

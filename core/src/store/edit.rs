@@ -84,7 +84,8 @@ impl Store {
     }
 
     /// Sets a register with an earlier timestamp, so that the value loses against concurrent writes since that time.
-    pub(crate) fn set_with_stamp(
+    #[doc(hidden)]
+    pub fn set_with_stamp(
         &mut self,
         key: &Key,
         value: Value,
@@ -107,7 +108,8 @@ impl Store {
     }
 
     /// Returns the timestamp that a write at `now` would get.
-    pub(crate) fn next_stamp(&self, now: Instant) -> Hlc {
+    #[doc(hidden)]
+    pub fn next_stamp(&self, now: Instant) -> Hlc {
         let mut clock = self.clock;
         clock.tick(self.unix(self.now.max(now)))
     }

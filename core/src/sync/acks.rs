@@ -5,7 +5,7 @@
 //! revisions of the [dependencies](super::dependencies). `engine::acks` selects the peers and sends the messages.
 
 use super::dependencies::AckDependencies;
-use crate::id::{Generation, NodeId, Writer};
+use crate::id::{Generation, NodeId};
 use crate::ordered::Map;
 use crate::state::Dependency;
 use crate::time::{Duration, Instant};
@@ -27,32 +27,6 @@ const REPAIR_AFTER: Duration = Duration::from_millis(50);
 /// Identifies a call of [`Engine::request_acks`](crate::Engine::request_acks).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AckId(u64);
-
-/// The content of a [`Notice::Ack`](crate::engine::Notice::Ack).
-#[non_exhaustive]
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AckEvent {
-    /// A wait has ended.
-    #[non_exhaustive]
-    Done {
-        /// The wait.
-        id: AckId,
-        /// The number of peers that acknowledged the writes, up to the requested number.
-        acks: u32,
-    },
-    /// A peer runs a release that cannot acknowledge these writes: before 0.2.0 any writes, and before 0.3.0 those
-    /// of other writers. If the driver can query that peer in another way, it passes the result to
-    /// [`Engine::report_ack`](crate::Engine::report_ack). One peer can have queries about several writers.
-    #[non_exhaustive]
-    Query {
-        /// The peer.
-        peer: NodeId,
-        /// This node's writer ID, or that of an earlier removal on which one of its own depends.
-        writer: Writer,
-        /// The sequence number up to which the peer must have received the writes.
-        sequence: u32,
-    },
-}
 
 /// The members whose acknowledgements count towards a wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,8 +75,6 @@ struct PeerAcks {
     wanted_dependency_revision: u64,
     sent_dependency_revision: u64,
     acked_dependency_revision: u64,
-    /// The results of the driver's queries about other writers, if the peer cannot confirm dependencies itself.
-    reported_sequences: Map<Writer, u32>,
     /// Since when the peer's next acknowledgement has been awaited.
     awaited_since: Option<Instant>,
     slow_until: Option<Instant>,
@@ -117,12 +89,6 @@ impl PeerAcks {
     fn is_awaited(&self) -> bool {
         self.acked_sequence < Some(self.wanted_sequence)
             || self.acked_dependency_revision < self.wanted_dependency_revision
-    }
-
-    fn has_reported(&self, dependency: &Dependency) -> bool {
-        self.reported_sequences
-            .get(&dependency.writer)
-            .is_some_and(|sequence| *sequence >= dependency.sequence)
     }
 
     /// Records that the peer has this node's writes up to `sequence`, and the dependencies up to `revision`.
@@ -277,40 +243,15 @@ impl AckWaits {
         }
     }
 
-    /// Records the result of a query about a dependency.
-    pub(crate) fn on_dependency_report(
-        &mut self,
-        from: &NodeId,
-        writer: &Writer,
-        sequence: u32,
-        now: Instant,
-    ) {
-        let Some(peer) = self.peers.get_mut(from) else { return };
-        peer.reported_sequences.insert(writer.clone(), sequence);
-        if self
-            .dependencies
-            .changed_after(peer.acked_dependency_revision)
-            .all(|dependency| peer.has_reported(dependency))
-        {
-            self.confirm_dependencies(from, now);
-        }
-    }
-
-    /// Records that `peer` satisfies all current dependencies.
-    pub(crate) fn confirm_dependencies(&mut self, peer: &NodeId, now: Instant) {
-        if let Some(peer) = self.peers.get_mut(peer) {
-            peer.record_ack(None, self.dependencies.revision(), now);
-        }
-    }
-
-    /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set.
+    /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set. Returns each of them
+    /// with its number of acknowledgements.
     pub(crate) fn finish(
         &mut self,
         all: bool,
         is_outbound_only: impl Fn(&NodeId) -> bool,
         now: Instant,
-    ) -> Vec<AckEvent> {
-        let mut events = Vec::new();
+    ) -> Vec<(AckId, u32)> {
+        let mut finished = Vec::new();
         let Self { waits, peers, .. } = self;
         waits.retain(|wait| {
             let counts = |id| wait.acknowledgers == Acknowledgers::AllNodes || !is_outbound_only(id);
@@ -318,11 +259,11 @@ impl AckWaits {
                 peers.iter().filter(|(id, peer)| peer.has_acknowledged(wait) && counts(id)).count() as u32;
             let is_done = all || acks >= wait.acks_to_finish || now >= wait.started_at + ACKS_TIMEOUT;
             if is_done {
-                events.push(AckEvent::Done { id: wait.id, acks: acks.min(wait.requested_acks) });
+                finished.push((wait.id, acks.min(wait.requested_acks)));
             }
             !is_done
         });
-        events
+        finished
     }
 
     /// Removes the peers without a link, unless a wait may still need them.

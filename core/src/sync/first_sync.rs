@@ -17,6 +17,7 @@
 //! or until all its seeds have responded and one of them does not wait for a seed itself. Its data does not end that wait,
 //! because that may consist of its own writes and those of other waiting nodes.
 
+use crate::config::{EngineConfig, SeedPolicy};
 use crate::id::NodeId;
 use crate::state::{Batch, Progress};
 use crate::time::{Duration, Instant};
@@ -37,9 +38,6 @@ const FINAL_DIALS_TIME: Duration = Duration::from_secs(2);
 
 /// Maximum delay between two dials of a seed for which the node waits.
 const AWAITED_SEED_PAUSE_MAX: Duration = Duration::from_secs(4);
-
-/// Default time without progress after which a syncing node becomes ready but incomplete.
-const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Maximum number of peers whose writes are added to the target of the first sync. Without a limit, each
 /// further peer in a large cluster could prolong the sync.
@@ -76,19 +74,6 @@ impl fmt::Display for SyncState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
     }
-}
-
-/// Whether a node that has never synchronised waits for its cluster, in the state [`SyncState::Starting`].
-#[non_exhaustive]
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum SeedPolicy {
-    /// A node that finds no peer assumes that it is the first of its cluster.
-    #[default]
-    Optional,
-    /// A node that has a seed besides itself waits until it has found a synced peer, or until all seeds have responded.
-    OtherSeeds,
-    /// Like `OtherSeeds`, but a node without such a seed waits for any peer.
-    Required,
 }
 
 /// The state and progress of a node's first sync.
@@ -152,8 +137,8 @@ pub(crate) struct FirstSync {
     status: SyncStatus,
     started_at: Instant,
     deadline: Option<Instant>,
-    pub(crate) timeout: Duration,
-    pub(crate) seed_policy: SeedPolicy,
+    timeout: Duration,
+    seed_policy: SeedPolicy,
     /// Whether the node has been synced with a peer, in this generation or an earlier one, or has accepted a loss.
     pub(crate) has_synchronised: bool,
     /// Set once a seed has reported that it does not wait for a seed of its own.
@@ -175,7 +160,7 @@ pub(crate) struct FirstSync {
 }
 
 impl FirstSync {
-    pub(crate) fn new(has_data: bool, now: Instant) -> Self {
+    pub(crate) fn new(config: &EngineConfig, has_data: bool, now: Instant) -> Self {
         let status = SyncStatus {
             state: SyncState::Starting,
             is_ready: false,
@@ -187,8 +172,8 @@ impl FirstSync {
             status,
             started_at: now,
             deadline: Some(now + ALONE_MIN),
-            timeout: STALL_TIMEOUT,
-            seed_policy: SeedPolicy::Optional,
+            timeout: config.sync_timeout,
+            seed_policy: config.seed_policy,
             has_synchronised: has_data,
             has_unblocked_seed: false,
             own_write_count: 0,
@@ -443,6 +428,13 @@ impl FirstSync {
 mod tests {
     use super::*;
 
+    /// The default of [`EngineConfig::sync_timeout`].
+    const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+    fn first_sync(has_data: bool) -> FirstSync {
+        FirstSync::new(&EngineConfig::new("test", NodeId::new("own").unwrap()), has_data, Instant::ZERO)
+    }
+
     const JOINED: SyncConditions = SyncConditions {
         is_joining: false,
         is_alone: false,
@@ -475,7 +467,7 @@ mod tests {
 
     /// Returns a node that has found a peer and has the same store as that peer.
     fn matched(peer: SyncPeer<'_>, writes: u64) -> FirstSync {
-        let mut sync = FirstSync::new(false, Instant::ZERO);
+        let mut sync = first_sync(false);
         sync.on_contact(peer, Instant::ZERO);
         sync.on_caught_up_with_peer(peer, writes);
         sync
@@ -484,7 +476,7 @@ mod tests {
     #[test]
     fn node_is_ready_after_its_first_transfer_and_stays_ready() {
         let id = id();
-        let mut sync = FirstSync::new(false, Instant::ZERO);
+        let mut sync = first_sync(false);
         let source = peer(&id, SyncFlag::SYNCED);
         sync.on_contact(source, Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
@@ -508,7 +500,7 @@ mod tests {
             (JOINED, FIRST_CONTACT_TIMEOUT, SyncState::Synced),
             (damaged, ALONE_MIN, SyncState::Incomplete),
         ] {
-            let mut sync = FirstSync::new(false, Instant::ZERO);
+            let mut sync = first_sync(false);
             assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Starting);
             assert_eq!(sync.deadline(), Some(after(wait)));
             assert_eq!(state(&mut sync, facts, wait), expected);
@@ -571,7 +563,7 @@ mod tests {
     #[test]
     fn node_that_has_synchronised_before_is_incomplete_only_if_it_lacks_writes() {
         for (facts, expected) in [(JOINED, SyncState::Synced), (PARTIAL, SyncState::Incomplete)] {
-            let mut sync = FirstSync::new(true, Instant::ZERO);
+            let mut sync = first_sync(true);
             sync.seed_policy = SeedPolicy::OtherSeeds;
             sync.on_contact(peer(&id(), SyncFlag::SYNCED), Instant::ZERO);
             assert_eq!(state(&mut sync, facts, STALL_TIMEOUT), expected);
@@ -581,7 +573,7 @@ mod tests {
     #[test]
     fn provisional_result_is_withdrawn_by_a_later_transfer_but_readiness_is_not() {
         let id = id();
-        let mut sync = FirstSync::new(false, Instant::ZERO);
+        let mut sync = first_sync(false);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         sync.on_batch(peer(&id, SyncFlag::SYNCED), FIRST, 5, after(STALL_TIMEOUT));
         assert_eq!(state(&mut sync, PARTIAL, STALL_TIMEOUT), SyncState::Syncing);

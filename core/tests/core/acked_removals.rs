@@ -1,7 +1,6 @@
 //! Acknowledgements of deletes and removals whose data another writer had already removed.
 
-use crate::net::{Net, id};
-use rumormill_core::engine::AckEvent;
+use crate::net::Net;
 use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Limits, Reading};
 use rumormill_core::{Duration, Kind, Tuning, Value};
@@ -29,23 +28,12 @@ fn delete(net: &mut Net, at: &str) -> bool {
     net.command(at, |engine, now| engine.delete(&key(), now))
 }
 
-/// Requests `count` acknowledgements and returns the result. Like a driver, it polls 0.1 peers.
+/// Requests `count` acknowledgements and returns the result.
 fn acks(net: &mut Net, at: &str, count: u32) -> u32 {
     net.command(at, |engine, now| engine.request_acks(count, now));
-    let mut queries = BTreeSet::new();
     for _ in 0..300 {
-        while let Some(event) = net.command(at, |engine, _| engine.poll_ack()) {
-            match event {
-                AckEvent::Done { acks, .. } => return acks,
-                AckEvent::Query { peer, writer, .. } => queries.insert((peer, writer)),
-                _ => panic!("unexpected event: {event:?}"),
-            };
-        }
-        for (peer, writer) in &queries {
-            if !net.cuts.contains(&(id(at), peer.clone())) {
-                let sequence = net.engines[peer].state().seen_up_to(writer);
-                net.command(at, |engine, now| engine.report_ack(peer, writer, sequence, now));
-            }
+        if let Some((_, acks)) = net.take_acks(at).pop() {
+            return acks;
         }
         net.run(Duration::from_millis(10));
     }
@@ -134,20 +122,17 @@ fn add_of_a_present_element_and_increment_by_zero_need_new_acknowledgements() {
 
 #[test]
 fn write_that_was_lost_with_its_node_does_not_block_acknowledgements() {
-    for nodes_on_0_1 in [vec![], vec![id("c")]] {
-        let mut net = Net::joined(&NAMES[..3], Tuning::default());
-        net.nodes_on_0_1.extend(nodes_on_0_1);
-        net.break_links("c");
-        add(&mut net, "b", 1);
-        net.run(Duration::from_secs(5));
-        net.cut(&["a"], &["b", "c"]);
-        add(&mut net, "a", 2);
-        net.cuts.clear();
-        assert!(remove(&mut net, "a", 1));
-        net.kill("a");
-        assert!(!delete(&mut net, "b"));
-        assert_eq!(acks(&mut net, "b", 1), 1);
-    }
+    let mut net = Net::joined(&NAMES[..3], Tuning::default());
+    net.break_links("c");
+    add(&mut net, "b", 1);
+    net.run(Duration::from_secs(5));
+    net.cut(&["a"], &["b", "c"]);
+    add(&mut net, "a", 2);
+    net.cuts.clear();
+    assert!(remove(&mut net, "a", 1));
+    net.kill("a");
+    assert!(!delete(&mut net, "b"));
+    assert_eq!(acks(&mut net, "b", 1), 1);
 }
 
 /// Every write has a number of its own. After a node has removed data, an acknowledging peer must not return any
@@ -160,10 +145,6 @@ fn acknowledging_peers_never_return_removed_data_under_random_faults() {
         let mut rng = Rng::new(seed);
         let limits = if rng.below(2) == 0 { Limits::default() } else { short_retention() };
         let mut net = Net::joined_with(&NAMES, Tuning::default(), limits);
-        if rng.below(3) == 0 {
-            net.nodes_on_0_1.insert(id("e"));
-            net.break_links("e");
-        }
         let kind = Kind::ALL[rng.below(4) as usize];
         let mut returned: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
         for step in 0..60 {

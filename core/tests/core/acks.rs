@@ -1,13 +1,11 @@
 //! Write acknowledgements: who counts, how many messages they cost, and how the rate limiter applies.
 
-use crate::net::{Net, config, id};
+use crate::net::{Net, client, id};
 use rumormill_core::config::AckLimit;
-use rumormill_core::engine::{ACKS_TIMEOUT, AckEvent, AckId};
+use rumormill_core::engine::{ACKS_TIMEOUT, AckId};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
-use rumormill_core::{
-    Duration, Engine, EngineConfig, Instant, LimiterConfig, Store, Strategy, Tuning, Value,
-};
+use rumormill_core::{Duration, Engine, Instant, LimiterConfig, Store, Strategy, Tuning, Value};
 
 fn key(name: &str) -> Key {
     Key::new(name).expect("a valid key")
@@ -25,14 +23,9 @@ fn write(net: &mut Net, name: &str, count: u32) -> AckId {
     })
 }
 
-fn events(net: &mut Net) -> Vec<AckEvent> {
-    net.command("a", |engine, _| std::iter::from_fn(|| engine.poll_ack()).collect())
-}
-
 /// Returns the results of the waits that have ended on node `a`.
 fn results(net: &mut Net) -> Vec<u32> {
-    let acks = |event| if let AckEvent::Done { acks, .. } = event { Some(acks) } else { None };
-    events(net).into_iter().filter_map(acks).collect()
+    net.take_acks("a").into_iter().map(|(_, acks)| acks).collect()
 }
 
 /// Runs until the only wait on node `a` ends, and returns its result and its duration.
@@ -140,7 +133,7 @@ fn peer_that_missed_an_earlier_write_fetches_it_before_acknowledging() {
 #[test]
 fn browser_client_does_not_count() {
     let (mut net, _) = cluster(0, Tuning::default());
-    net.start(EngineConfig { address: None, ..config("tab-1", &["a"], Tuning::default()) }, 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("the browser client has joined", Net::agree);
     write(&mut net, "k", 1);
     assert_eq!((results(&mut net), copies(&net, "k")), (vec![0], 1));
@@ -171,22 +164,6 @@ fn write_after_a_snapshot_restore_is_not_confused_with_an_earlier_write() {
 }
 
 #[test]
-fn released_peer_is_queried_through_the_driver() {
-    let mut net = Net::empty();
-    net.nodes_on_0_1.insert(id("old"));
-    net.start(config("a", &[], Tuning::default()), 1);
-    net.start(config("old", &["a"], Tuning::default()), 1);
-    net.run(Duration::from_secs(3));
-    write(&mut net, "k", 1);
-    let [AckEvent::Query { peer, writer, sequence, .. }] = &events(&mut net)[..] else {
-        panic!("expected one query")
-    };
-    assert_eq!((peer, net.engine("old").state().seen_up_to(writer)), (&id("old"), *sequence));
-    net.command("a", |engine, now| engine.report_ack(peer, writer, *sequence, now));
-    assert_eq!(results(&mut net), [1]);
-}
-
-#[test]
 fn ack_limit_decides_whether_acknowledged_writes_need_tokens() {
     let configured = LimiterConfig::Bucket { capacity: 100, refill_per_s: 10, reserve: 0 };
     for (limiter, limit, is_limited) in [
@@ -195,8 +172,10 @@ fn ack_limit_decides_whether_acknowledged_writes_need_tokens() {
         (configured, AckLimit::Auto, true),
         (configured, AckLimit::Exempt, false),
     ] {
-        let (mut net, _) = cluster(2, Tuning { limiter, ..Tuning::default() });
-        net.command("a", |engine, _| engine.set_ack_limit(limit));
+        let mut net = Net::empty().start_all(&["a", "n00", "n01"], |config| {
+            config.tuning.limiter = limiter;
+            config.ack_limit = limit;
+        });
         let stats = |net: &Net| net.engine("a").stats().sent_total().messages;
         let before = stats(&net);
         let tokens = net.engine("a").tokens(net.now).expect("a limit");
@@ -242,8 +221,7 @@ fn acknowledgements_never_exceed_the_copies_under_random_faults() {
                 _ => waits.push((write(&mut net, &format!("k{step}"), 1 + rng.below(4) as u32), step)),
             }
             for _ in 0..if step < 59 { rng.below(20) } else { 201 } {
-                for event in events(&mut net) {
-                    let AckEvent::Done { id, acks, .. } = event else { panic!("{event:?}") };
+                for (id, acks) in net.take_acks("a") {
                     let (_, step) = waits.remove(waits.iter().position(|wait| wait.0 == id).expect("a wait"));
                     assert!(acks <= copies(&net, &format!("k{step}")), "seed {seed}, step {step}");
                     acknowledged += acks;
@@ -289,10 +267,7 @@ fn count_sites_without_ack(idle_time: Duration) -> usize {
             net.command(name, |engine, now| engine.request_acks(1, now));
         }
         net.run(ACKS_TIMEOUT);
-        waiting.retain(|name| {
-            let result = net.command(name, |engine, _| engine.poll_ack());
-            !matches!(result, Some(AckEvent::Done { acks: 1, .. }))
-        });
+        waiting.retain(|name| !matches!(net.take_acks(name)[..], [(_, 1)]));
     }
     waiting.len()
 }

@@ -2,16 +2,11 @@
 //! replicate like those of any member, and their claims about other nodes are ignored.
 
 use crate::faulty_peer::{FaultyPeer, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
-use crate::net::{Net, address, config, id};
+use crate::net::{Net, address, client, config, id};
 use rumormill_core::store::SEQUENCE_MAX;
 use rumormill_core::wire::CloseReason;
-use rumormill_core::{CloseCode, Duration, EngineConfig, Input, Status, Tuning};
+use rumormill_core::{CloseCode, Duration, Input, Status, Tuning};
 use serde_json::json;
-
-/// Returns the configuration of a browser client, which has no address.
-fn client(name: &str, join: &[&str]) -> EngineConfig {
-    EngineConfig { address: None, ..config(name, join, Tuning::default()) }
-}
 
 #[test]
 fn browser_client_writes_replicate_and_supersede_values() {

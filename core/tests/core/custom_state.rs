@@ -9,7 +9,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::iter::from_fn;
 
 /// A value that is written at most once.
 struct Once<T>(Option<T>);
@@ -61,7 +60,7 @@ fn failure_on<T: Clone + Debug + Serialize + DeserializeOwned>(node: &str, value
     net.add(config("a", &[], Tuning::default()), Once(Some(value)));
     net.add(config("b", &["a"], Tuning::default()), Once(None));
     net.run(Duration::from_secs(2));
-    let notices: Vec<Notice> = net.command(node, |engine, _| from_fn(|| engine.next_notice()).collect());
+    let notices: Vec<Notice> = net.take_notices(node);
     let reason = notices.into_iter().find_map(|notice| match notice {
         Notice::MessageNotSent { reason, .. } | Notice::MessageNotDecoded { reason, .. } => Some(reason),
         _ => None,

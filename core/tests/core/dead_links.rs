@@ -1,7 +1,6 @@
 //! Links that die without an error, and the frames whose loss a driver should reveal.
 
 use crate::net::Net;
-use rumormill_core::engine::{AckEvent, Notice};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Tuning, Value};
 
@@ -19,11 +18,7 @@ fn is_acknowledged_by_all(net: &mut Net, name: &str) -> bool {
     write(net, name);
     let wait = net.command(name, |engine, now| engine.request_acks(others, now));
     net.run(Duration::from_millis(100));
-    let notices: Vec<Notice> =
-        net.command(name, |engine, _| std::iter::from_fn(|| engine.next_notice()).collect());
-    notices.iter().any(
-        |notice| matches!(notice, Notice::Ack(AckEvent::Done { id, acks, .. }) if *id == wait && *acks == others),
-    )
+    net.take_acks(name).contains(&(wait, others))
 }
 
 #[test]

@@ -134,8 +134,10 @@ fn crash_detection_setting_overrides_the_timeouts() {
     for (detection, suspicion_mult, is_fast) in
         [(CrashDetection::Fast, 8, true), (CrashDetection::Timeout, 4, false)]
     {
-        let mut net = Net::joined(&["a", "b", "c"], Tuning { suspicion_mult, ..Tuning::default() });
-        net.engines.values_mut().for_each(|engine| engine.set_crash_detection(detection));
+        let mut net = Net::empty().start_all(&["a", "b", "c"], |config| {
+            config.tuning.suspicion_mult = suspicion_mult;
+            config.crash_detection = detection;
+        });
         net.kill("c");
         net.run(Duration::from_secs(3));
         assert_eq!(was_down(&net, "c"), is_fast, "{detection}");

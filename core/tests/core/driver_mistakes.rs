@@ -6,11 +6,10 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::wire;
 use rumormill_core::{CloseCode, Codec, Duration, Generation, Input, State, Strategy, Text, Tuning};
-use std::iter::from_fn;
 
 /// Removes the notices of a node, and returns those that do not concern its first sync.
 fn take_problems<S: State>(net: &mut Net<S>, node: &str) -> Vec<Notice> {
-    let mut notices: Vec<Notice> = net.command(node, |engine, _| from_fn(|| engine.next_notice()).collect());
+    let mut notices: Vec<Notice> = net.take_notices(node);
     notices.retain(|notice| !matches!(notice, Notice::Sync(_)));
     notices
 }

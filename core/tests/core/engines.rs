@@ -4,8 +4,8 @@
 use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
 use rumormill_core::store::{Key, Limits};
 use rumormill_core::{
-    CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, LimiterConfig, LinkId,
-    MessageKind, Mode, Output, Status, Store, Strategy, Text, Tuning, Value,
+    CloseCode, Codec, Duration, Engine, Event, Generation, Input, LimiterConfig, LinkId, MessageKind, Mode,
+    Output, Status, Store, Strategy, Text, Tuning, Value,
 };
 
 fn key(name: &str) -> Key {
@@ -94,7 +94,8 @@ fn seed_list_may_include_self_and_nodes_that_start_later() {
 fn seed_in_another_cluster_is_retried_with_backoff() {
     let mut net = Net::empty();
     net.start(config("a", &[], Tuning::default()), 1);
-    let other = EngineConfig { cluster: "other".into(), ..config("b", &["a"], Tuning::default()) };
+    let mut other = config("b", &["a"], Tuning::default());
+    other.cluster = "other".into();
     net.start(other, 1);
     net.run(Duration::from_secs(120));
     let dials = net.engines[&id("b")].stats().dials;

@@ -267,7 +267,7 @@ fn live_node_refutes_any_forged_record() {
         json!({"metadata": {"version": most, "generation": 1, "tags": {}, "services": service}}),
     ] {
         let mut net = three_nodes();
-        net.command("b", |engine, now| engine.publish(Service::new("web"), now))
+        net.command("b", |engine, now| engine.register(Service::new("web").into(), now))
             .expect("below the service limit");
         FaultyPeer::link(&mut net, "a").send(&mut net, claim("b", &fields));
         net.run(Duration::from_secs(20));

@@ -2,9 +2,10 @@
 
 use crate::net::{Net, config};
 use rumormill_core::config::LimiterConfig;
-use rumormill_core::engine::{Notice, Readiness, SeedPolicy, SyncState};
+use rumormill_core::config::SeedPolicy;
+use rumormill_core::engine::{Notice, Readiness, SyncState};
 use rumormill_core::store::{Key, Limits, Value};
-use rumormill_core::{Duration, Generation, Store, Strategy, Tuning, Writer};
+use rumormill_core::{Duration, EngineConfig, Generation, Store, Strategy, Tuning, Writer};
 
 const KEYS: usize = 200;
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -69,8 +70,7 @@ fn paused_transfer_is_not_ready_until_the_timeout_and_then_resumes() {
         net.run(Duration::from_secs(30));
         run_until_synced(&mut net, "b");
         assert_eq!(net.engine("b").state().len(), KEYS);
-        let notices =
-            net.command("b", |engine, _| std::iter::from_fn(|| engine.poll_notice()).collect::<Vec<_>>());
+        let notices = net.take_notices("b");
         let states = [SyncState::Syncing, SyncState::Incomplete, SyncState::Syncing, SyncState::Synced];
         assert_eq!(notices, states.map(Notice::Sync));
     }
@@ -79,10 +79,12 @@ fn paused_transfer_is_not_ready_until_the_timeout_and_then_resumes() {
 #[test]
 fn node_is_not_ready_while_a_long_transfer_makes_progress() {
     let mut net = filled(&["a"], paced(), 1_500);
-    join(&mut net, "b", "a", paced());
-    let started = net.now;
     let timeout = Duration::from_secs(3);
-    net.command("b", |engine, _| engine.set_sync_timeout(timeout));
+    let mut joining = config("b", &["a"], paced());
+    joining.sync_timeout = timeout;
+    net.start(joining, 1);
+    net.run_until("the transfer has begun", |net| net.engine("b").state().len() >= 10);
+    let started = net.now;
     while net.engine("b").state().len() < 1_500 {
         assert!(!is_ready(&net, "b"));
         net.run(Duration::from_millis(100));
@@ -233,9 +235,14 @@ fn node_behind_a_one_way_partition_is_ready_in_bounded_time() {
     }
 }
 
+fn config_with(policy: SeedPolicy, name: &str, seeds: &[&str]) -> EngineConfig {
+    let mut config = config(name, seeds, paced());
+    config.seed_policy = policy;
+    config
+}
+
 fn start_requiring_seed(net: &mut Net, name: &str, seeds: &[&str]) {
-    net.start(config(name, seeds, paced()), 1);
-    net.command(name, |engine, _| engine.set_seed_policy(SeedPolicy::Required));
+    net.start(config_with(SeedPolicy::Required, name, seeds), 1);
 }
 
 #[test]
@@ -290,11 +297,8 @@ fn restart_alone(mut net: Net, name: &str) -> Net {
     let store =
         Store::decode(&store.encode(), store.writer().clone(), Default::default()).expect("the store loads");
     let mut net = Net::empty();
-    net.add(config(name, &["a"], paced()), store);
-    net.command(name, |engine, _| {
-        engine.set_seed_policy(SeedPolicy::OtherSeeds);
-        engine.resume_from_sync_record();
-    });
+    net.add(config_with(SeedPolicy::OtherSeeds, name, &["a"]), store);
+    net.command(name, |engine, _| engine.resume_from_sync_record());
     net.run(Duration::from_secs(11));
     net
 }
@@ -343,14 +347,12 @@ fn new_cluster_that_requires_a_seed_is_ready_with_its_second_node() {
 fn node_with_data_does_not_wait_for_a_required_seed() {
     let store = filled(&["b"], paced(), 1).engine("b").state().clone();
     let mut net = Net::joined(&[], paced());
-    net.add(config("b", &["a"], paced()), store);
-    net.command("b", |engine, _| engine.set_seed_policy(SeedPolicy::Required));
+    net.add(config_with(SeedPolicy::Required, "b", &["a"]), store);
     run_until_synced(&mut net, "b");
 }
 
 fn start_with_other_seeds(net: &mut Net, name: &str, seeds: &[&str]) {
-    net.start(config(name, seeds, paced()), 1);
-    net.command(name, |engine, _| engine.set_seed_policy(SeedPolicy::OtherSeeds));
+    net.start(config_with(SeedPolicy::OtherSeeds, name, seeds), 1);
 }
 
 #[test]

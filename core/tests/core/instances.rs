@@ -1,6 +1,6 @@
 //! Tests of service instances: their replication and its cost, their timers and their limits.
 
-use crate::net::{End, Net, NodeEvent, address, config, id};
+use crate::net::{End, Net, NodeEvent, address, client, config, id};
 use rumormill_core::engine::SyncState;
 use rumormill_core::hash;
 use rumormill_core::membership::instance::{INSTANCES_MAX, LABEL_BYTES_MAX, LABELS_MAX};
@@ -9,9 +9,9 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Store};
 use rumormill_core::wire::{self, Hello};
 use rumormill_core::{
-    CheckResult, Codec, Duration, Engine, EngineConfig, Event, Generation, Health, Incarnation, Input,
-    Instance, InvalidMetadata, LinkId, MessageKind, Output, Service, TaggedAddress, Tags, TtlCheck, Tuning,
-    Value, Weights,
+    CheckResult, Codec, Duration, Engine, Event, Generation, Health, Incarnation, Input, Instance,
+    InvalidMetadata, LinkId, MessageKind, Output, Service, TaggedAddress, Tags, TtlCheck, Tuning, Value,
+    Weights,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -224,9 +224,8 @@ fn instance_is_deregistered_after_it_has_been_down_for_its_period() {
 #[test]
 fn maintenance_overrides_health_until_it_is_ended() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
-    let health = |net: &Net| {
-        Vec::from_iter(net.engine("a").services().map(|(_, service)| (service.health, service.reason)))
-    };
+    let health =
+        |net: &Net| Vec::from_iter(net.services("a").map(|(_, service)| (service.health, service.reason)));
     register(&mut net, "b", [instance("shop", 1)]);
     let mut maintain = |reason| net.command("b", |engine, now| engine.set_maintenance("shop:1", reason, now));
     assert_eq!(maintain(Some("\n")), Err(InvalidMetadata::Text("a maintenance reason")));
@@ -299,10 +298,7 @@ fn joining_node_receives_the_instances_of_a_member_that_is_down() {
     net.start(config("d", &["a"], Tuning::default()), 1);
     net.run_until("d is synced", |net| net.engine("d").sync_status().state == SyncState::Synced);
     assert_eq!(seen(net.engine("d"), "c"), seen(net.engine("a"), "c"));
-    assert_eq!(
-        Vec::from_iter(net.engine("d").services().map(|(_, service)| service.health)),
-        [Health::Down; 2]
-    );
+    assert_eq!(Vec::from_iter(net.services("d").map(|(_, service)| service.health)), [Health::Down; 2]);
 }
 
 /// Delivers one frame at a time to a restarted node. Its store already matches, so the first response from
@@ -359,8 +355,7 @@ fn released_nodes_see_the_healthiest_instance_and_do_not_erase_the_others() {
     let mut large = instance("large", 1);
     large.service.tags.insert("note".into(), "x".repeat(500));
     register(&mut net, "b", [large, instance("shop", 1), instance("shop", 2)]);
-    let ports =
-        |net: &Net| Vec::from_iter(net.engine("old").services().filter_map(|(_, service)| service.port));
+    let ports = |net: &Net| Vec::from_iter(net.services("old").filter_map(|(_, service)| service.port));
     net.run_until("all have the instances", |net| is_replicated(net, "b"));
     assert_eq!(ports(&net), [1, 1]);
     set_health(&mut net, "b", "shop:1", Health::Down, "");
@@ -435,7 +430,7 @@ fn instance_outside_the_limits_is_rejected_and_changes_nothing() {
 #[test]
 fn client_node_publishes_only_plain_services() {
     let mut net = Net::joined(&["a"], Tuning::default());
-    net.start(EngineConfig { address: None, ..config("tab-1", &["a"], Tuning::default()) }, 1);
+    net.start(client("tab-1", &["a"]), 1);
     let listed = net.command("tab-1", |engine, now| engine.register(instance("shop", 1), now));
     assert_eq!(listed, Err(InvalidMetadata::ClientInstance));
     register(&mut net, "tab-1", [Service::new("plain").into()]);

@@ -172,11 +172,9 @@ fn different_node_at_former_address_gets_no_handoff() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     fill(&mut net, "b", 100);
     assert_eq!(stop(&mut net, "a"), 0);
-    let stranger = EngineConfig {
-        address: Some(address("a")),
-        generation: Generation(2),
-        ..EngineConfig::new("test", id("stranger"))
-    };
+    let mut stranger = EngineConfig::new("test", id("stranger"));
+    stranger.address = Some(address("a"));
+    stranger.generation = Generation(2);
     net.add_as(id("a"), stranger, Store::new(id("stranger"), Generation(2)));
     assert_eq!(stop(&mut net, "b"), 100);
     assert!(net.engine("a").state().is_empty());

@@ -1,14 +1,14 @@
 //! Membership rules, tested on a few engines: suspicion and refutation, leaving, name conflicts, purging,
 //! services and client nodes. The simulator tests whole clusters under faults.
 
-use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
+use crate::net::{LinkClose, Net, NodeEvent, address, client, config, id};
 use rumormill_core::config::LimiterConfig;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
 use rumormill_core::wire::{CloseReason, Codec};
 use rumormill_core::{
-    CloseCode, Duration, EngineConfig, Event, Incarnation, Input, Member, MessageKind, Status, Store,
-    Strategy, Tuning, Value,
+    CloseCode, Duration, Event, Incarnation, Input, Member, MessageKind, Status, Store, Strategy, Tuning,
+    Value,
 };
 use rumormill_core::{ForgetError, Generation, Health, LinkId, Service, Tags};
 
@@ -35,7 +35,7 @@ fn service(name: &str, health: Health, reason: &str) -> Service {
 }
 
 fn services(net: &Net, at: &str) -> Vec<(String, String, Health, String)> {
-    let views = net.engine(at).services();
+    let views = net.services(at);
     views.map(|(node, s)| (node.to_string(), s.name, s.health, s.reason)).collect()
 }
 
@@ -162,11 +162,9 @@ fn member_that_left_rejoins_immediately() {
 
 /// Starts a second node called `name`. The network refers to it as "twin".
 fn second(net: &mut Net, name: &str, join: &str, generation: u64) {
-    let twin = EngineConfig {
-        id: id(name),
-        generation: Generation(generation),
-        ..config("twin", &[join], Tuning::default())
-    };
+    let mut twin = config("twin", &[join], Tuning::default());
+    twin.id = id(name);
+    twin.generation = Generation(generation);
     net.add_as(id("twin"), twin, Store::new(id(name), Generation(generation)));
 }
 
@@ -217,15 +215,10 @@ fn member_keeps_its_name_against_a_joining_node_regardless_of_clocks() {
 fn lone_node_that_joins_loses_a_name_conflict() {
     for generation in [5, 15] {
         let mut net = Net::joined(&["a", "b"], Tuning::default());
-        net.add_as(
-            id("twin"),
-            EngineConfig {
-                generation: Generation(generation),
-                address: Some(address("twin")),
-                ..config("b", &[], Tuning::default())
-            },
-            Store::new(id("b"), Generation(generation)),
-        );
+        let mut twin = config("b", &[], Tuning::default());
+        twin.generation = Generation(generation);
+        twin.address = Some(address("twin"));
+        net.add_as(id("twin"), twin, Store::new(id("b"), Generation(generation)));
         net.run(Duration::from_secs(2));
         net.command("twin", |engine, now| engine.join(address("a"), now));
         net.run(Duration::from_secs(10));
@@ -269,8 +262,9 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
 fn moved_node_that_arrives_on_two_links_is_admitted_on_both() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     net.cut(&["a"], &["b"]);
-    let mut twin =
-        EngineConfig { id: id("b"), generation: Generation(2), ..config("twin", &["a"], Tuning::default()) };
+    let mut twin = config("twin", &["a"], Tuning::default());
+    twin.id = id("b");
+    twin.generation = Generation(2);
     twin.join.push(rumormill_core::Address::new("ws://a/gossip#alias").expect("a valid address"));
     net.add_as(id("twin"), twin, Store::new(id("b"), Generation(2)));
     net.run_until("a knows the new address of b", |net| {
@@ -292,11 +286,9 @@ fn node_whose_clock_is_behind_keeps_its_name_after_a_power_failure() {
         net.run(Duration::from_secs(3));
         net.cut_power("b");
         net.run(Duration::from_secs(outage_s));
-        let mut restarted = EngineConfig {
-            id: id("b"),
-            generation: Generation(5),
-            ..config(place, &["a", "c"], Tuning::default())
-        };
+        let mut restarted = config(place, &["a", "c"], Tuning::default());
+        restarted.id = id("b");
+        restarted.generation = Generation(5);
         restarted.join.push(rumormill_core::Address::new("ws://a/gossip#alias").expect("a valid address"));
         net.add_as(id(place), restarted, Store::new(id("b"), Generation(5)));
         net.run(Duration::from_secs(15));
@@ -333,8 +325,8 @@ fn address_reused_by_another_cluster_does_not_merge_them() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     net.start(config("other", &[], Tuning::default()), 1);
     net.kill("b");
-    let target =
-        EngineConfig { address: Some(address("b")), ..config("target", &["other"], Tuning::default()) };
+    let mut target = config("target", &["other"], Tuning::default());
+    target.address = Some(address("b"));
     net.add_as(id("b"), target, Store::new(id("target"), Generation(1)));
     net.run_until("b is down", |net| status(net, "a", "b") == Some(Status::Down));
     net.run(Duration::from_secs(60));
@@ -411,11 +403,9 @@ fn resumed_node_requests_missed_writes_once() {
 #[test]
 fn merged_clusters_keep_one_node_per_name() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
-    let later = EngineConfig {
-        address: Some(address("later")),
-        generation: Generation(2),
-        ..config("a", &[], Tuning::default())
-    };
+    let mut later = config("a", &[], Tuning::default());
+    later.address = Some(address("later"));
+    later.generation = Generation(2);
     net.add_as(id("later"), later, Store::new(id("a"), Generation(2)));
     net.kill("b");
     let before = net.engine("a").stats().dials;
@@ -524,9 +514,10 @@ fn purged_member_rejoins_with_a_greater_incarnation() {
 #[test]
 fn services_replicate_and_follow_their_node_status() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
-    net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
+    net.command("c", |engine, now| engine.register(service("web", Health::Up, "").into(), now))
+        .expect("valid");
     net.command("c", |engine, now| {
-        engine.publish(service("web", Health::Degraded, "the disk is 91 % full"), now)
+        engine.register(service("web", Health::Degraded, "the disk is 91 % full").into(), now)
     })
     .expect("valid");
     let row = |health, reason: &str| vec![("c".to_string(), "web".to_string(), health, reason.to_string())];
@@ -543,7 +534,8 @@ fn services_replicate_and_follow_their_node_status() {
 
     net.start(config("c", &["a"], Tuning::default()), 2);
     assert!(services(&net, "e").is_empty(), "services of the earlier generation are ignored");
-    net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
+    net.command("c", |engine, now| engine.register(service("web", Health::Up, "").into(), now))
+        .expect("valid");
     assert!(
         ABCDE.iter().all(|at| services(&net, at) == row(Health::Up, "")),
         "the change is broadcast immediately"
@@ -561,18 +553,18 @@ fn services_replicate_and_follow_their_node_status() {
 fn service_is_down_everywhere_after_its_ttl() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     let web = Service { port: Some(8080), ttl_ms: Some(3_000), ..Service::new("web") };
-    net.command("c", |engine, now| engine.publish(web.clone(), now)).expect("valid");
+    net.command("c", |engine, now| engine.register(web.clone().into(), now)).expect("valid");
     let told = net.engine("c").stats().sent(MessageKind::Members).messages;
     for _ in 0..5 {
         net.run(Duration::from_secs(2));
-        net.command("c", |engine, now| engine.publish(web.clone(), now)).expect("valid");
+        net.command("c", |engine, now| engine.register(web.clone().into(), now)).expect("valid");
     }
     assert_eq!(
         net.engine("c").stats().sent(MessageKind::Members).messages,
         told,
         "a renewal sends no message"
     );
-    assert!(ABCDE.iter().all(|at| net.engine(at).services().all(|(_, seen)| seen == web)));
+    assert!(ABCDE.iter().all(|at| net.services(at).all(|(_, seen)| seen == web)));
     net.run(Duration::from_secs(4));
     let why = "TTL expired: no health update for 3 s";
     let down = vec![("c".to_string(), "web".to_string(), Health::Down, why.to_string())];
@@ -600,15 +592,12 @@ fn tags_replicate_and_do_not_survive_a_restart() {
 #[test]
 fn services_go_down_as_soon_as_their_node_is_leaving() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
-    net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
+    net.command("c", |engine, now| engine.register(service("web", Health::Up, "").into(), now))
+        .expect("valid");
     net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     for at in ["a", "b", "d", "e"] {
         assert!(services(&net, at).iter().all(|(_, _, health, _)| *health == Health::Down), "at {at}");
     }
-}
-
-fn client(name: &str, join: &[&str]) -> EngineConfig {
-    EngineConfig { address: None, ..config(name, join, Tuning::default()) }
 }
 
 #[test]
@@ -671,8 +660,9 @@ fn leaving_node_does_not_defend_its_name() {
     net.run(Duration::from_secs(1));
     net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     let moved = Some(address("moved"));
-    let newcomer =
-        EngineConfig { generation: Generation(9), address: moved, ..config("c", &["c"], Tuning::default()) };
+    let mut newcomer = config("c", &["c"], Tuning::default());
+    newcomer.generation = Generation(9);
+    newcomer.address = moved;
     net.add_as(id("moved"), newcomer, Store::new(id("c"), Generation(9)));
     net.run(Duration::from_millis(200));
     assert!(
@@ -687,7 +677,8 @@ fn leaving_node_does_not_defend_its_name() {
 fn earlier_client_node_wins_a_name_conflict() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 2);
-    let twin = EngineConfig { generation: Generation(5), ..client("tab", &["d"]) };
+    let mut twin = client("tab", &["d"]);
+    twin.generation = Generation(5);
     net.add_as(id("twin"), twin, Store::new(id("tab"), Generation(5)));
     net.run_until("the newcomer has stopped", |net| net.engine("twin").is_stopped());
     net.engines.remove(&id("twin"));

@@ -5,7 +5,7 @@ use crate::redial::{purge, without_seed};
 use rumormill_core::engine::Notice;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, EngineConfig, Generation, Store, Tuning, Value, Writer};
+use rumormill_core::{Duration, Engine, Generation, Store, Tuning, Value, Writer};
 
 fn start(net: &mut Net, name: &str, join: &[&str], generation: u64) {
     net.start(config(name, join, Tuning::default()), generation);
@@ -37,7 +37,8 @@ fn start_from_disk(net: &mut Net, old: &Engine<Store>, join: &[&str]) {
     let name = old.id().as_str();
     let generation = Generation(old.config().generation.0 + 1);
     let store = Store::unmarshal(&old.state().marshal(), Writer { node: id(name), generation });
-    let config = EngineConfig { generation, ..config(name, join, Tuning::default()) };
+    let mut config = config(name, join, Tuning::default());
+    config.generation = generation;
     let mut engine = Engine::new(config, store.expect("a valid store"), 1, net.now).expect("valid");
     engine.rejoin(old.contacts(), net.now);
     net.engines.insert(id(name), engine);
@@ -49,8 +50,8 @@ fn start_from_disk(net: &mut Net, old: &Engine<Store>, join: &[&str]) {
 fn assert_merges(net: &mut Net, expected: usize) {
     net.run_until("all nodes have converged", Net::agree);
     net.run(Duration::from_secs(5));
-    for (name, engine) in &mut net.engines {
-        let notices = std::iter::from_fn(|| engine.poll_notice());
+    for name in Vec::from_iter(net.engines.keys().cloned()) {
+        let notices = net.take_notices(name.as_str()).into_iter();
         let merges = notices.filter(|notice| matches!(notice, Notice::ClustersMerged { .. }));
         assert_eq!(merges.count(), expected, "at {name}");
     }
@@ -82,7 +83,7 @@ fn direct_join_of_two_single_nodes_names_both() {
     add_cluster(&mut net, &["a"]);
     add_cluster(&mut net, &["b"]);
     net.command("a", |engine, now| engine.join(address("b"), now));
-    let mut notices = std::iter::from_fn(|| net.command("a", |engine, _| engine.poll_notice()));
+    let mut notices = net.take_notices("a").into_iter();
     assert!(notices.any(
         |notice| matches!(notice, Notice::ClustersMerged { via, peer, .. } if via == id("a") && peer == id("b"))
     ));

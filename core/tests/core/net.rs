@@ -1,11 +1,11 @@
 use bytes::Bytes;
-use rumormill_core::engine::LinkFailure;
+use rumormill_core::engine::{AckId, LinkFailure};
 use rumormill_core::state::State;
 use rumormill_core::store::Limits;
 use rumormill_core::wire::{self, Hello};
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, LinkId,
-    NodeId, Output, Store, Tuning, Writer,
+    NodeId, Notice, Output, Service, Store, Tuning, Writer,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -18,12 +18,18 @@ pub(crate) fn address(name: &str) -> Address {
 }
 
 pub(crate) fn config(name: &str, join: &[&str], tuning: Tuning) -> EngineConfig {
-    EngineConfig {
-        address: Some(address(name)),
-        join: join.iter().map(|name| address(name)).collect(),
-        tuning,
-        ..EngineConfig::new("test", id(name))
-    }
+    let mut config = EngineConfig::new("test", id(name));
+    config.address = Some(address(name));
+    config.join = join.iter().map(|name| address(name)).collect();
+    config.tuning = tuning;
+    config
+}
+
+/// Returns the configuration of a node without an address, such as a browser client.
+pub(crate) fn client(name: &str, join: &[&str]) -> EngineConfig {
+    let mut config = config(name, join, Tuning::default());
+    config.address = None;
+    config
 }
 
 /// One end of a link: the engine's name and its ID for the link.
@@ -49,6 +55,7 @@ pub(crate) struct Net<S: State = Store> {
     limits: Limits,
     pub(crate) engines: BTreeMap<NodeId, Engine<S>>,
     pub(crate) events: Vec<NodeEvent>,
+    notices: BTreeMap<NodeId, Vec<Notice>>,
     pub(crate) closes: Vec<LinkClose>,
     /// The address of every dial attempt, oldest first.
     pub(crate) dials: Vec<Address>,
@@ -83,13 +90,19 @@ impl Net<Store> {
     }
 
     pub(crate) fn joined_with(names: &[&str], tuning: Tuning, limits: Limits) -> Self {
-        let mut net = Self { limits, ..Self::empty() };
+        Self { limits, ..Self::empty() }.start_all(names, |config| config.tuning = tuning)
+    }
+
+    /// Starts nodes that all join through the first one, each with a configuration that `adjust` has changed.
+    pub(crate) fn start_all(mut self, names: &[&str], adjust: impl Fn(&mut EngineConfig)) -> Self {
         for name in names {
             let join: &[&str] = if *name == names[0] { &[] } else { &names[..1] };
-            net.start(config(name, join, tuning), 1);
+            let mut config = config(name, join, Tuning::default());
+            adjust(&mut config);
+            self.start(config, 1);
         }
-        net.run(Duration::from_secs(3));
-        net
+        self.run(Duration::from_secs(3));
+        self
     }
 
     pub(crate) fn start(&mut self, mut config: EngineConfig, generation: u64) {
@@ -101,12 +114,16 @@ impl Net<Store> {
 
     /// Starts an outbound-only node that joins `hub`.
     pub(crate) fn start_site(&mut self, name: &str, hub: &str) {
-        let config = config(name, &[hub], Tuning::default());
-        let store = Store::new(id(name), config.generation);
+        self.add_site(config(name, &[hub], Tuning::default()));
+    }
+
+    pub(crate) fn add_site(&mut self, config: EngineConfig) {
+        let name = config.id.clone();
+        let store = Store::new(name.clone(), config.generation);
         let seed = self.engines.len() as u64;
         let site = Engine::outbound_only(config, store, seed, self.now).expect("a valid configuration");
-        self.engines.insert(id(name), site);
-        self.hand(name, Input::Timeout);
+        self.engines.insert(name.clone(), site);
+        self.hand(name.as_str(), Input::Timeout);
     }
 
     /// Returns a snapshot of a node: its engine and its links.
@@ -149,6 +166,7 @@ impl<S: State> Net<S> {
             limits: Limits::default(),
             engines: BTreeMap::new(),
             events: Vec::new(),
+            notices: BTreeMap::new(),
             closes: Vec::new(),
             dials: Vec::new(),
             urgent_frame_count: 0,
@@ -177,6 +195,7 @@ impl<S: State> Net<S> {
         let seed = self.engines.len() as u64;
         let engine = Engine::new(config, state, seed, self.now).expect("a valid configuration");
         self.engines.insert(id.clone(), engine);
+        self.notices.remove(&id);
         self.drain(&id);
         self.settle();
     }
@@ -269,6 +288,25 @@ impl<S: State> Net<S> {
         &self.engines[&id(name)]
     }
 
+    /// Removes and returns the notices of a node.
+    pub(crate) fn take_notices(&mut self, name: &str) -> Vec<Notice> {
+        self.notices.remove(&id(name)).unwrap_or_default()
+    }
+
+    /// Removes the notices of a node, and returns the waits that have ended, each with its number of acknowledgements.
+    pub(crate) fn take_acks(&mut self, name: &str) -> Vec<(AckId, u32)> {
+        let finished =
+            |notice| if let Notice::Acks { id, acks, .. } = notice { Some((id, acks)) } else { None };
+        self.take_notices(name).into_iter().filter_map(finished).collect()
+    }
+
+    /// Returns the services that a node knows, each with its member and the health that the node reports.
+    pub(crate) fn services(&self, name: &str) -> impl Iterator<Item = (&NodeId, Service)> {
+        let instances = self.engine(name).instances();
+        instances
+            .map(|(member, instance)| (&member.id, instance.service_with_effective_health(member.status)))
+    }
+
     /// Advances the time by `span`, firing all timers on the way.
     pub(crate) fn run(&mut self, span: Duration) {
         let end = self.now + span;
@@ -356,6 +394,8 @@ impl<S: State> Net<S> {
                     }
                 }
                 Output::Event(event) => self.events.push(NodeEvent { node: id.clone(), event }),
+                Output::Notice(notice) => self.notices.entry(id.clone()).or_default().push(notice),
+                _ => panic!("unexpected output: {output:?}"),
             }
         }
     }

@@ -20,7 +20,9 @@ fn joined(nodes_on_0_1: &[u32]) -> Net {
     for at in 0..COUNT {
         let join = if at == 0 { vec![] } else { vec![name(0)] };
         let join: Vec<&str> = join.iter().map(String::as_str).collect();
-        net.start(crate::net::config(&name(at), &join, Tuning::default()), 1);
+        let mut config = crate::net::config(&name(at), &join, Tuning::default());
+        config.zone_tag = "zone".into();
+        net.start(config, 1);
     }
     // Wait until the links that were used for joining have closed.
     net.run(Duration::from_secs(60));
@@ -109,7 +111,6 @@ fn write_crosses_once_to_each_other_zone() {
             ""
         }
     };
-    net.engines.values_mut().for_each(|engine| engine.set_zone_tag("zone"));
     for at in (0..COUNT).filter(|at| !zone(*at).is_empty()) {
         let tags = Tags::from([("zone".to_owned(), zone(at).to_owned())]);
         net.command(&name(at), |engine, now| engine.set_tags(tags, now)).expect("valid");
@@ -134,10 +135,9 @@ fn write_crosses_once_to_each_other_zone() {
 fn suspected_gateway_is_bypassed() {
     let names = [0, 1, 2, 3, 4, 5].map(name);
     let names = names.each_ref().map(String::as_str);
-    let mut net = Net::joined(&names, Tuning::default());
+    let mut net = Net::empty().start_all(&names, |config| config.zone_tag = "zone".into());
     for (name, zone) in names.into_iter().zip(["a", "a", "a", "b", "b", "b"]) {
         net.command(name, |engine, now| {
-            engine.set_zone_tag("zone");
             engine.set_tags(Tags::from([("zone".to_owned(), zone.to_owned())]), now)
         })
         .expect("valid");

@@ -3,7 +3,7 @@
 use crate::net::{LinkClose, Net, address, config, id};
 use rumormill_core::engine::ForgetError;
 use rumormill_core::store::Key;
-use rumormill_core::{CloseCode, Duration, EngineConfig, Event, Generation, Status, Store, Tuning, Value};
+use rumormill_core::{CloseCode, Duration, Event, Generation, Status, Store, Tuning, Value};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -72,7 +72,8 @@ fn redial_rejects_another_node_at_the_remembered_address() {
     let mut net = Net::joined(&["a", "b"], tuning());
     net.kill("b");
     purge(&mut net, "b", &["a"]);
-    let other = EngineConfig { address: Some(address("b")), ..config("other", &[], tuning()) };
+    let mut other = config("other", &[], tuning());
+    other.address = Some(address("b"));
     net.add_as(id("b"), other, Store::new(id("other"), Generation(1)));
     net.closes.clear();
 
@@ -149,8 +150,9 @@ fn restarted_first_node_is_dialled_although_many_departed_members_do_not_respond
 #[test]
 fn site_behind_a_reloading_proxy_reconnects_before_it_marks_members_as_down() {
     let mut net = Net::joined(&["hub"], Tuning::default());
-    net.start_site("site", "hub");
-    net.command("site", |engine, _| engine.set_dials_only_seeds(true));
+    let mut site = config("site", &["hub"], Tuning::default());
+    site.dials_only_seeds = true;
+    net.add_site(site);
     for outage_ms in (0..2_500).step_by(125) {
         net.run(Duration::from_secs(10));
         net.reject("site", "hub");

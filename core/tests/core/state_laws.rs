@@ -10,7 +10,6 @@ use rumormill_core::{
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::iter::from_fn;
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 enum Mistake {
@@ -240,7 +239,7 @@ fn divergence_count(mistake: Mistake) -> usize {
         net.add(config, Numbers { numbers: [number].into(), extra: 0, writer, mistake });
     }
     net.run(Duration::from_secs(30));
-    let notices: Vec<Notice> = net.command("a", |engine, _| from_fn(|| engine.next_notice()).collect());
+    let notices: Vec<Notice> = net.take_notices("a");
     notices.iter().filter(|notice| matches!(notice, Notice::StatesDiverged { .. })).count()
 }
 

@@ -3,8 +3,6 @@
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::ClusterView;
-
 /// Response to `GET owners/{key}`, and an event of `GET watch/owners/{key}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

@@ -11,8 +11,6 @@ use rumormill_core::{Generation, Incarnation, NodeId, Status, Tags, Tuning};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
-pub use crate::compat::{ServiceBody, ServiceList, ServiceView};
-
 pub use crate::extension::KeyPage;
 pub use crate::values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent};
 

@@ -1,7 +1,6 @@
-//! HTTP API bodies for service instances. Each is a superset of a released body, so that old and new clients
-//! and nodes understand each other. The OpenAPI document keeps the released names.
+//! HTTP API bodies for service instances. The OpenAPI document names their schemas after services.
 
-use crate::http::{MemberView, ServiceView};
+use crate::http::MemberView;
 use rumormill_core::{
     CheckResult, Health, Instance, Member, NodeId, Service, TaggedAddress, Tags, TtlCheck, Weights,
 };
@@ -19,8 +18,7 @@ pub struct InstanceView {
     /// The member that publishes the instance.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
-    /// Identifies the instance on its member. If it is absent, it equals `name`.
-    #[serde(default)]
+    /// Identifies the instance on its member.
     pub id: String,
     /// Name of the service.
     pub name: String,
@@ -130,53 +128,13 @@ impl InstanceView {
     }
 }
 
-impl From<ServiceView> for InstanceView {
-    fn from(ServiceView { node, name, health, reason, address, port, tags, ttl_ms }: ServiceView) -> Self {
-        let id = name.clone();
-        let labels = None;
-        let weights = None;
-        let check = None;
-        let maintenance = None;
-        let reported = None;
-        Self {
-            node,
-            id,
-            name,
-            health,
-            reason,
-            address,
-            port,
-            tags,
-            ttl_ms,
-            labels,
-            weights,
-            check,
-            maintenance,
-            persist: false,
-            reported,
-            checks: Vec::new(),
-            tagged_addresses: Vec::new(),
-            tag_override: false,
-        }
-    }
-}
-
-/// Deserialises instances, and supplies the IDs that a 0.1 node omits.
-fn read_instances<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceView>, D::Error> {
-    let mut instances = Vec::<InstanceView>::deserialize(d)?;
-    for instance in instances.iter_mut().filter(|instance| instance.id.is_empty()) {
-        instance.id.clone_from(&instance.name);
-    }
-    Ok(instances)
-}
-
 /// Response to `GET services`, `POST services` and `DELETE services/{id}`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ServiceList))]
 pub struct InstanceList {
     /// The instances of all members, sorted by node, service name and ID.
-    #[serde(rename = "services", deserialize_with = "read_instances")]
+    #[serde(rename = "services")]
     pub instances: Vec<InstanceView>,
     /// Descriptions of likely mistakes in a registration, each with its remedy. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -198,7 +156,7 @@ pub struct Catalog {
     /// All known members, sorted by name.
     pub members: Vec<MemberView>,
     /// All known instances, sorted by node, service name and ID.
-    #[serde(rename = "services", deserialize_with = "read_instances")]
+    #[serde(rename = "services")]
     pub instances: Vec<InstanceView>,
     /// The checks that apply to a whole member, for the members that have any. They are not serialised, because
     /// the health of each instance includes them.

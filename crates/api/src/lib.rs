@@ -9,7 +9,6 @@ pub mod http;
 #[doc(hidden)]
 pub mod causes;
 pub mod cluster;
-mod compat;
 #[doc(hidden)]
 pub mod demo;
 pub mod chunks;
@@ -43,7 +42,7 @@ pub mod shell;
 mod sync;
 pub mod values;
 
-pub use cluster::{ClusterView, DnsView, OwnerList};
+pub use cluster::{DnsView, OwnerList};
 #[doc(hidden)]
 pub use extension::NamedCodeBody;
 pub use extension::{
@@ -57,7 +56,7 @@ pub use facts::FactList;
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,
-    SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
+    SeenView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
 pub use incidents::{IncidentList, IncidentView};
 #[doc(hidden)]

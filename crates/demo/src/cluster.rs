@@ -146,7 +146,8 @@ impl Cluster {
                     node.agent.handle(Input::Sent { link }, now);
                 }
                 Output::Close { link, refusal } => self.network.close(end(link), refusal, now),
-                Output::Event(_) => unreachable!("the node records its events"),
+                // The node records its events, and has no log for notices.
+                _ => {}
             }
         }
     }

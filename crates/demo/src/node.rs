@@ -10,7 +10,7 @@ use rumormill_api::demo::shop::OUTBOUND_ONLY;
 use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_api::exact::Json;
 use rumormill_api::{Protection, StatusView};
-use rumormill_core::engine::{AckEvent, AckId, Notice};
+use rumormill_core::engine::{AckId, Notice};
 use rumormill_core::ordered::Map;
 use rumormill_core::{
     Address, Duration, Engine, EngineConfig, Generation, Instant, Output as EngineOutput, Store, Tags,
@@ -50,13 +50,11 @@ impl Node {
             has_disk: false,
             check_clock_behind_us: 0,
         };
-        let engine_config = EngineConfig {
-            address: Some(address(index)),
-            generation,
-            join: seeds,
-            tracing: true,
-            ..EngineConfig::new("demo", node_id(index))
-        };
+        let mut engine_config = EngineConfig::new("demo", node_id(index));
+        engine_config.address = Some(address(index));
+        engine_config.generation = generation;
+        engine_config.join = seeds;
+        engine_config.tracing = true;
         let new_engine = if index == OUTBOUND_ONLY { Engine::outbound_only } else { Engine::new };
         let create_engine = |store| new_engine(engine_config, store, now.as_micros(), now);
         let mut agent =
@@ -85,18 +83,17 @@ impl Node {
         while let Some(output) = self.agent.poll(now) {
             match output {
                 Output::Engine(EngineOutput::Event(event)) => self.record(TraceEvent::Node(event), now),
-                Output::Engine(output) => return Some(output),
-                Output::Trace(event) => self.record(event, now),
-                Output::Notice(Notice::Ack(AckEvent::Done { id, acks, .. })) => {
+                Output::Engine(EngineOutput::Notice(Notice::Acks { id, acks, .. })) => {
                     self.finished_acks.insert(id, acks);
                 }
+                Output::Engine(output) => return Some(output),
+                Output::Trace(event) => self.record(event, now),
                 Output::SaveMark(update) => {
                     self.start_marks = self.start_marks.clone().updated(update, None);
                     self.agent.set_start_marks(self.start_marks.clone());
                 }
-                // The node has no log, tokens or registered checks, and its consumer polls.
-                Output::Notice(_)
-                | Output::Revoked(_)
+                // The node has no tokens or registered checks, and its consumer polls.
+                Output::Revoked(_)
                 | Output::Hub(_)
                 | Output::Uplink(_)
                 | Output::RunChecks(_)

@@ -8,7 +8,7 @@ use super::settings::{
 use super::storage::{DataFiles, Storage};
 use crate::checks::policy::CheckPolicy;
 use crate::clock::Clock;
-use crate::handle::{DemoKnowledge, NodeHandle, NodeShared, acks};
+use crate::handle::{DemoKnowledge, NodeHandle, NodeShared};
 use crate::net::address::is_tunnel;
 use crate::net::link::LinkOpener;
 use crate::observability::log;
@@ -64,15 +64,21 @@ impl NodeBuilder {
         let generation = member_generation(recovered.store.writer(), clock.start_unix_ms());
         let traces_always = tracing::enabled!(target: log::TARGET, tracing::Level::DEBUG);
         let id = recovered.store.writer().node.clone();
-        let config = EngineConfig {
-            address: Some(location.advertised_address.clone()),
-            generation,
-            join: seeds,
-            tuning: self.tuning,
-            tracing: traces_always,
-            preview: cfg!(feature = "preview"),
-            ..EngineConfig::new(self.cluster_name(), id.clone())
-        };
+        let mut config = EngineConfig::new(self.cluster_name(), id.clone());
+        config.address = Some(location.advertised_address.clone());
+        config.generation = generation;
+        config.dials_only_seeds = seeds.iter().any(is_tunnel);
+        config.join = seeds;
+        config.tuning = self.tuning;
+        config.seed_policy = self.seed_policy();
+        config.sync_timeout = self.sync_timeout.map_or(config.sync_timeout, to_engine_duration);
+        config.zone_tag = self.zone_tag_name().to_owned();
+        config.crash_detection = self.crash_detection;
+        config.ack_limit = self.ack_limit;
+        config.outbound_peers_max = self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX);
+        config.heartbeat = to_engine_duration(self.heartbeat);
+        config.tracing = traces_always;
+        config.preview = cfg!(feature = "preview");
         let agent_config = AgentConfig {
             store_bytes_max: self.store_bytes_max.unwrap_or(STORE_BYTES_MAX),
             store_memory_max: self
@@ -120,21 +126,11 @@ impl NodeBuilder {
         // peer.
         let seed = self.random_seed.unwrap_or_else(|| RandomState::new().hash_one(config.generation.0));
         let create_engine = if self.outbound_only { Engine::outbound_only } else { Engine::new };
-        let dials_only_seeds = config.join.iter().any(is_tunnel);
+        let dials_only_seeds = config.dials_only_seeds;
         let mut engine = create_engine(config, store, seed, now)?;
-        engine.set_outbound_peers_max(self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX));
         engine.set_tags(self.tags.clone(), now)?;
-        engine.set_zone_tag(self.zone_tag_name());
-        engine.set_crash_detection(self.crash_detection);
-        engine.set_ack_limit(self.ack_limit);
-        engine.set_seed_policy(self.seed_policy());
-        engine.set_heartbeat(to_engine_duration(self.heartbeat));
-        engine.set_dials_only_seeds(dials_only_seeds);
         if !dials_only_seeds {
             engine.rejoin(contacts, now);
-        }
-        if let Some(timeout) = self.sync_timeout {
-            engine.set_sync_timeout(to_engine_duration(timeout));
         }
         Ok(engine)
     }
@@ -214,7 +210,6 @@ impl NodeBuilder {
             #[cfg(feature = "dns")]
             dns_addr: Default::default(),
         });
-        let queries = driver.logic.acks.subscribe_to_queries();
         tokio::spawn(driver.run());
         if let Some(file) = self.leaf.clone() {
             let task = UplinkTask { file, connector: self.connector.clone(), caller: caller.clone() };
@@ -231,7 +226,6 @@ impl NodeBuilder {
             scheduling,
         ));
         tokio::spawn(check_runner::run_checks(job_receiver, handle.0.check_policy.clone(), caller));
-        tokio::spawn(acks::serve_ack_queries_for_old_peers(handle.clone(), queries));
         handle
     }
 

@@ -1,10 +1,8 @@
 //! The catalog of members and service instances, and the selection of the instances that receive requests.
 
-mod compat;
 mod selection;
 mod updates;
 
-pub use compat::instances;
 pub use rumormill_agent::services::{address_warning, host};
 pub use selection::select;
 pub use updates::Updates;

@@ -128,7 +128,7 @@ impl NodeHandle {
     /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
     /// let http = Service { port: Some(8080), ..Service::new("http") };
     /// node.register_service(http.with_health(Health::Degraded, "the cache is cold")).await?;
-    /// assert_eq!(node.services().await?[0].reason, "the cache is cold");
+    /// assert_eq!(node.catalog().await?.instances[0].reason, "the cache is cold");
     /// # Ok(())
     /// # }
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;

@@ -2,11 +2,11 @@
 
 pub mod address;
 pub(crate) mod user_agent;
-pub mod resolver;
+pub(crate) mod resolver;
 pub(crate) mod progress;
 pub(crate) mod tcp;
 pub(crate) mod proxy;
 pub(crate) mod tunnel;
 pub(crate) mod connector;
-pub mod link;
-pub mod faults;
+pub(crate) mod link;
+pub(crate) mod faults;

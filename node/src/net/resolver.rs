@@ -29,7 +29,7 @@ static KNOWN: LazyLock<Mutex<HashMap<String, Vec<SocketAddr>>>> = LazyLock::new(
 ///
 /// # Errors
 /// Fails if the name does not resolve, or if the lookup times out and there is no earlier result.
-pub async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let of = |mut found: Vec<SocketAddr>| {
         found.iter_mut().for_each(|address| address.set_port(port));
         found

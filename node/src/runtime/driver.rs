@@ -556,6 +556,8 @@ impl<L: Logic> Driver<L> {
                     self.record_exit_reason(&event);
                     self.logic.on_event(event, now);
                 }
+                Output::Notice(notice) => log::engine_notice(self.logic.engine().id(), &notice),
+                _ => {}
             }
         }
         if self.engine().is_stopped() {

@@ -58,6 +58,16 @@ impl NodeLogic {
             self.leaf_queues.remove(&session);
         }
     }
+
+    fn on_notice(&mut self, notice: &Notice) {
+        // A crash before the next commit would make the node wait for its seeds again.
+        if let (Notice::Sync(SyncState::Synced), Some(disk)) = (notice, &self.disk)
+            && self.engine().has_other_seed()
+        {
+            disk.request_commit();
+        }
+        self.events.on_notice(notice);
+    }
 }
 
 impl Logic for NodeLogic {
@@ -82,17 +92,14 @@ impl Logic for NodeLogic {
     fn poll(&mut self, now: Instant) -> Option<rumormill_core::Output> {
         while let Some(output) = self.agent.poll(now) {
             match output {
-                Output::Engine(output) => return Some(output),
-                Output::Notice(Notice::Ack(event)) => self.acks.deliver(event),
-                Output::Notice(notice) => {
-                    log::engine_notice(self.engine().id(), &notice);
-                    // A crash before the next commit would make the node wait for its seeds again.
-                    if let (Notice::Sync(SyncState::Synced), Some(disk)) = (&notice, &self.disk)
-                        && self.engine().has_other_seed()
-                    {
-                        disk.request_commit();
+                Output::Engine(rumormill_core::Output::Notice(Notice::Acks { id, acks, .. })) => {
+                    self.acks.deliver(id, acks);
+                }
+                Output::Engine(output) => {
+                    if let rumormill_core::Output::Notice(notice) = &output {
+                        self.on_notice(notice);
                     }
-                    self.events.on_notice(&notice);
+                    return Some(output);
                 }
                 Output::Trace(event) => {
                     self.events.record_trace_event(event, self.agent.engine().state().unix(now))

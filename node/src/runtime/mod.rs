@@ -9,7 +9,7 @@ mod catalog_watchers;
 pub(crate) mod status;
 pub(crate) mod gate;
 pub(crate) mod acks;
-pub mod disk;
+pub(crate) mod disk;
 pub(crate) mod commit_task;
 pub(crate) mod mark_writer;
 pub(crate) mod check_runner;

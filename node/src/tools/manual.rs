@@ -134,14 +134,12 @@ impl ManualCluster {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
         let mut nodes = Vec::new();
         for (seed, (id, local, socket)) in bound.into_iter().enumerate() {
-            let config = EngineConfig {
-                address: Some(gossip_address(local)),
-                generation,
-                tuning: manual_tuning(),
-                first_round: FirstRound::After(INTERVAL_MAX),
-                tracing: true,
-                ..EngineConfig::new(CLUSTER, id.clone())
-            };
+            let mut config = EngineConfig::new(CLUSTER, id.clone());
+            config.address = Some(gossip_address(local));
+            config.generation = generation;
+            config.tuning = manual_tuning();
+            config.first_round = FirstRound::After(INTERVAL_MAX);
+            config.tracing = true;
             let text = Text::new(id.clone(), generation);
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;

@@ -277,7 +277,7 @@ async fn services_replicate_and_go_down_with_their_node() {
     assert_eq!(answer.status, 200, "{}", answer.body);
     let sees = async |at: usize, health: Health, reason: &str| {
         until(&format!("{} to see the service health", nodes[at].id()), async || {
-            let services = nodes[at].services().await.expect("the node is running");
+            let services = nodes[at].catalog().await.expect("the node is running").instances.clone();
             let found =
                 services.iter().find(|service| service.name == "http" && service.node == *nodes[1].id());
             found.filter(|service| service.health == health && service.reason.contains(reason)).map(drop)

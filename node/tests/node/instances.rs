@@ -2,9 +2,9 @@
 
 use crate::commands::{self, Process, data_directory, fails, free_ports, output, succeeds, text};
 use crate::support::{Client, LIMIT, check_problem, cluster, node, request, simulated, until};
-use rumormill_api::{ClusterView, InstanceList, OBSERVE_SUBPROTOCOL, PeerQuery, ServiceList};
+use rumormill_api::{InstanceList, OBSERVE_SUBPROTOCOL, PeerQuery};
 use rumormill_node::cluster::select;
-use rumormill_node::{Catalog, Health, Instance, InstanceError, NodeHandle, Service, TtlCheck, Weights};
+use rumormill_node::{Health, Instance, InstanceError, NodeHandle, Service, TtlCheck, Weights};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::time::timeout;
@@ -94,7 +94,7 @@ async fn selection_follows_health_and_never_falls_back_to_maintenance() {
         (held.health, held.reason.as_str(), held.own_health()),
         (Health::Down, "upgrade", (Health::Up, ""))
     );
-    assert_eq!(nodes[1].services().await.expect("running").len(), 2);
+    assert_eq!(nodes[1].catalog().await.expect("running").instances.len(), 2);
     let unknown = Err(InstanceError::Unknown("shop".into()));
     assert_eq!(nodes[0].set_health("shop", Health::Up, "").await, unknown);
     assert_eq!(nodes[0].set_maintenance("shop", None).await, unknown);
@@ -236,18 +236,12 @@ fn cli_warns_of_replaced_ports_and_host_names() {
 }
 
 #[tokio::test]
-async fn api_returns_labels_in_order_and_remains_readable_by_released_clients() {
+async fn api_returns_labels_in_order() {
     let node = node("labelled").start().await.expect("start");
     let labels = json!(["urlprefix-/", "traefik.http.routers.app.tls.domains[0].main=a", "urlprefix-/"]);
     post(&node, json!({"name": "shop", "health": null})).await;
     let list = post(&node, json!({"name": "shop", "id": "b", "labels": labels})).await.json();
     assert_eq!((&list["services"][0]["labels"], &list["services"][1]["id"]), (&labels, &json!("shop")));
-    assert_eq!(serde_json::from_value::<ServiceList>(list).expect("the 0.1 format").services.len(), 2);
-
-    let catalog = node.catalog().await.expect("running");
-    let released: ClusterView = serde_json::from_value(json!(*catalog)).expect("the 0.1 format");
-    let read: Catalog = serde_json::from_value(json!(released)).expect("a response of a 0.1 node");
-    assert_eq!(Vec::from_iter(read.instances.iter().map(|instance| instance.id.as_str())), ["shop", "shop"]);
 
     let mut observer = Client::connect(&node, "/observe", OBSERVE_SUBPROTOCOL).await;
     let command = rumormill_api::Command::Query { at: node.id().clone(), query: PeerQuery::Services };

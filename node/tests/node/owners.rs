@@ -61,7 +61,7 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
 async fn tag_change_triggers_cluster_update() {
     let cluster = simulated(1, |builder| builder).await;
     let node = cluster.node(0);
-    let mut watch = node.watch_cluster().await.expect("the node is running");
+    let mut watch = node.watch_catalog().await.expect("the node is running");
     assert!(watch.next().await.expect("the initial state").members[0].tags.is_empty());
     node.set_tags([("rack".into(), "7".into())].into()).await.expect("a tag");
     let cluster = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");

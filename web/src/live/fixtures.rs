@@ -3,13 +3,11 @@
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
-use rumormill_api::{
-    InstanceView, MemberView, Protection, ReportView, ServiceView, StatusView, StoreView, Totals,
-};
+use rumormill_api::{InstanceView, MemberView, Protection, ReportView, StatusView, StoreView, Totals};
 use rumormill_core::store::{ChangeCause, Fact, FactRecord, Key};
 use rumormill_core::{
-    Event, Generation, Health, Incarnation, Instant, Kind, NodeId, Status, TraceEvent, TraceRecord, Tuning,
-    Writer,
+    Event, Generation, Health, Incarnation, Instant, Kind, Member, NodeId, Service, Status, TraceEvent,
+    TraceRecord, Tuning, Writer,
 };
 use std::collections::BTreeMap;
 
@@ -124,10 +122,8 @@ pub(super) fn change(at_us: u64, key: &str, cause: ChangeCause, node: &str, sequ
 }
 
 pub(super) fn instance(node: &str, name: &str, health: Health) -> InstanceView {
-    let name = name.to_owned();
-    let reason = String::new();
-    let tags = Default::default();
-    ServiceView { node: id(node), name, health, reason, address: None, port: None, tags, ttl_ms: None }.into()
+    let member = Member::new(id(node), Generation(1), Status::Alive, None);
+    InstanceView::new(&member, &Service::new(name).with_health(health, "").into())
 }
 
 /// Returns a response to `GET rollouts` with one rollout, which is an incident.

@@ -100,7 +100,8 @@ impl<S: State> Engine<S> {
     /// Returns `true` if data on a link explains why its peer does not respond.
     pub(in crate::engine) fn delays_responses(&self, flow: &Flow, now: Instant) -> bool {
         // TCP's acknowledgements wait behind a batch too, so its receiver may be unable even to send a receipt.
-        flow.is_congested(now) || (self.batch_size == BatchSize::Growing && flow.may_be_blocked_by_batch(now))
+        flow.is_congested(now)
+            || (self.config.batch_size == BatchSize::Growing && flow.may_be_blocked_by_batch(now))
     }
 
     fn is_congested(&self, peer: &NodeId) -> bool {

@@ -50,7 +50,7 @@ impl<S: State> Engine<S> {
                 | wire::DIGEST_PATCHES
                 | if codec == Codec::Postcard { wire::epoch_features(self.epoch_id) } else { 0 }
                 | if fingerprint.is_some() { wire::IDENTITIES } else { 0 }
-                | if self.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
+                | if self.config.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }

@@ -3,7 +3,7 @@
 //! A hub probes such a peer if its link is silent or has closed. The peer's other hub performs the indirect probe, so
 //! the loss of one link causes no suspicion.
 
-use super::outbound_only::HEARTBEAT_MAX;
+use crate::config::HEARTBEAT_MAX;
 use crate::engine::{Engine, Notice};
 use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
@@ -16,9 +16,6 @@ use crate::transport::links::DialTarget;
 use crate::wire::{Cause, CloseCode, CloseReason, MessageKind, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
-
-/// The default number of outbound-only peers that a node accepts.
-pub const OUTBOUND_PEERS_MAX: u32 = 512;
 
 /// Number of probe periods for which an outbound-only peer may be silent before it is probed. It sends a probe of its
 /// own after at most two.
@@ -52,9 +49,8 @@ struct Site {
 }
 
 /// The state of a node as a hub.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct SiteHub {
-    outbound_only_peers_max: u32,
     sites: Map<NodeId, Site>,
     /// When a large rumor last paused the repair of sites.
     repairs_paused_at: Option<Instant>,
@@ -72,24 +68,7 @@ impl SiteHub {
     }
 }
 
-impl Default for SiteHub {
-    fn default() -> Self {
-        Self {
-            outbound_only_peers_max: OUTBOUND_PEERS_MAX,
-            sites: Map::default(),
-            repairs_paused_at: None,
-            next_liveness_check_at: None,
-        }
-    }
-}
-
 impl<S: State> Engine<S> {
-    /// Sets the number of [outbound-only](Self::outbound_only) peers that this node accepts. They do not count towards
-    /// `links_max`. Defaults to [`OUTBOUND_PEERS_MAX`].
-    pub fn set_outbound_peers_max(&mut self, peers: u32) {
-        self.hub.outbound_only_peers_max = peers;
-    }
-
     /// Returns the number of connected outbound-only peers.
     #[doc(hidden)]
     pub fn outbound_peer_count(&self) -> u32 {
@@ -140,16 +119,16 @@ impl<S: State> Engine<S> {
         self.hub.sites.retain(|id, _| self.links.preferred(id).is_some());
         self.outboxes.clear(peer);
         self.repairs.on_peer_lost(peer);
-        if self.links.outbound_only_link_count() < self.hub.outbound_only_peers_max {
+        if self.links.outbound_only_link_count() < self.config.outbound_peers_max {
             return Ok(());
         }
-        if self.hub.outbound_only_peers_max > 0 {
+        if self.config.outbound_peers_max > 0 {
             self.queue_notice(Notice::OutboundPeerRejected { peer: peer.clone() });
         }
         self.send_member_sample(link, peer);
         let reason = alloc::format!(
             "the hub has reached its limit of {} outbound-only peers",
-            self.hub.outbound_only_peers_max
+            self.config.outbound_peers_max
         );
         Err(CloseReason::new(CloseCode::Busy, reason))
     }

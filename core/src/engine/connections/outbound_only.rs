@@ -8,7 +8,7 @@
 //! about the members, so it marks them as down until it has one again.
 
 use crate::base::record::Record;
-use crate::config::{ConfigError, EngineConfig};
+use crate::config::{ConfigError, EngineConfig, HEARTBEAT_MAX};
 use crate::engine::send::OutgoingMessage;
 use crate::engine::{Engine, Lifecycle, Notice, SyncState};
 use crate::hash::StateHash;
@@ -40,9 +40,6 @@ const FULL_HUB_PERIODS: u64 = 16;
 /// How long a node that has found a hub again waits for that hub's member list. The exchange takes a few round trips.
 const LIST_EXCHANGE_MAX: Duration = Duration::from_secs(10);
 
-/// The longest interval that [`Engine::set_heartbeat`] applies.
-pub const HEARTBEAT_MAX: Duration = Duration::from_secs(3_600);
-
 /// Returns `true` if a site or a leaf skips its backoff after a connection has ended without a refusal. Proxies close working
 /// connections when they reload or time out, and may not accept new ones for a moment.
 ///
@@ -70,7 +67,6 @@ pub(in crate::engine) struct Uplinks {
     /// When `check_uplinks` is next due.
     pub(in crate::engine) next_hub_check_at: Instant,
     started_at: Instant,
-    dials_only_seeds: bool,
     /// The interval at which the idle node probes each hub. Zero unless the link is metered.
     heartbeat: Duration,
     /// When the idle node next starts an exchange.
@@ -98,6 +94,7 @@ impl<S: State> Engine<S> {
             started_at: now,
             ..Uplinks::default()
         });
+        engine.set_heartbeat(engine.config.heartbeat);
         engine.membership.metadata.allow_instance_list();
         engine.publish_hubs();
         Ok(engine)
@@ -108,11 +105,10 @@ impl<S: State> Engine<S> {
         self.uplinks.is_some()
     }
 
-    /// Makes an idle outbound-only node probe each hub only once per `interval`, which saves traffic on a metered link.
-    ///
-    /// Writes are still sent immediately, but both ends take up to that much longer to notice a silent failure. With zero,
-    /// which is the default, the node probes a hub in each round. Other kinds of nodes ignore the setting.
+    /// Changes the [heartbeat](EngineConfig::heartbeat) of a running node.
+    #[doc(hidden)]
     pub fn set_heartbeat(&mut self, interval: Duration) {
+        self.config.heartbeat = interval;
         let Some(uplinks) = &mut self.uplinks else { return };
         uplinks.heartbeat = interval.min(HEARTBEAT_MAX);
         uplinks.next_heartbeat_at = self.now;
@@ -122,22 +118,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Sets whether an outbound-only node ignores the addresses of members, for example because its seeds are reverse proxies
-    /// in front of a private network. Other kinds of nodes ignore the setting.
-    pub fn set_dials_only_seeds(&mut self, dials_only_seeds: bool) {
-        if let Some(uplinks) = &mut self.uplinks {
-            uplinks.dials_only_seeds = dials_only_seeds;
-        }
-    }
-
     pub(in crate::engine) fn dials_only_seeds(&self) -> bool {
-        self.uplinks.as_ref().is_some_and(|uplinks| uplinks.dials_only_seeds)
+        self.is_outbound_only() && self.config.dials_only_seeds
     }
 
     /// Returns `true` if a link may have failed only because a reverse proxy is reloading. A backoff would then keep this node
     /// without a hub until it marks all members as down.
     pub(in crate::engine) fn may_be_proxy_reload(&self, link: &Link) -> bool {
-        let Some(uplinks) = self.uplinks.as_ref().filter(|uplinks| uplinks.dials_only_seeds) else {
+        let Some(uplinks) = self.uplinks.as_ref().filter(|_| self.config.dials_only_seeds) else {
             return false;
         };
         let has_lost_hubs = uplinks.connected_hubs.is_empty() && !uplinks.former_hubs.is_empty();

@@ -90,7 +90,7 @@ impl<S: State> Engine<S> {
         let is_linked = self.links.preferred(id).is_some();
         if is_linked
             || self.lifecycle != Lifecycle::Running
-            || !self.membership.is_refused_dial_crash_evidence(id, &self.config.tuning)
+            || !self.membership.is_refused_dial_crash_evidence(id, &self.config)
         {
             return;
         }

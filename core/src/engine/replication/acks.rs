@@ -4,7 +4,6 @@
 //! directly. A request travels with the next rumor to that peer, or alone if none is pending. The wait selects
 //! more peers if the responses are late.
 
-use crate::config::AckLimit;
 use crate::engine::send::OutgoingMessage;
 use crate::engine::{Engine, Lifecycle, Notice};
 use crate::id::{NodeId, Writer};
@@ -12,9 +11,9 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
+use crate::sync::acks::{ACKS_TIMEOUT, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
 use crate::time::{Duration, Instant};
-use crate::wire::{self, Cause, Extensions, WritePrefix};
+use crate::wire::{Cause, Extensions, WritePrefix};
 use alloc::vec::Vec;
 
 /// A step of a wait's search for peers that acknowledge.
@@ -49,7 +48,7 @@ impl<S: State> Engine<S> {
     /// If a delete or a removal found some or all of its data already removed, these nodes must also have received
     /// the writes that removed it.
     ///
-    /// A [`Notice::Ack`] reports the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
+    /// A [`Notice::Acks`] reports the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
     /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
     pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
         self.begin_ack_wait(count, Acknowledgers::Diallable, now)
@@ -72,28 +71,6 @@ impl<S: State> Engine<S> {
             self.finish_ack_waits(true, now);
         }
         id
-    }
-
-    /// Records that `peer` has received the writes of `writer` up to `sequence`, in response to
-    /// [`AckEvent::Query`].
-    pub fn report_ack(&mut self, peer: &NodeId, writer: &Writer, sequence: u32, now: Instant) {
-        self.advance_time(now);
-        if writer.node == self.config.id && writer.generation == self.ack_waits.own_writer_generation() {
-            self.ack_waits.on_ack(
-                peer,
-                WritePrefix { generation: writer.generation, last_sequence: sequence },
-                0,
-                now,
-            );
-        } else {
-            self.ack_waits.on_dependency_report(peer, writer, sequence, now);
-        }
-        self.resume_ack_request(peer);
-    }
-
-    /// Sets whether acknowledged writes are subject to the rate limiter. Defaults to [`AckLimit::Auto`].
-    pub fn set_ack_limit(&mut self, limit: AckLimit) {
-        self.ack_limit = limit;
     }
 
     fn own_write_prefix(&self) -> Option<WritePrefix> {
@@ -165,14 +142,9 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
         let members = self.membership.list();
         let is_outbound_only = |id: &NodeId| members.member(id).is_some_and(Member::is_outbound_only);
-        for event in self.ack_waits.finish(all, is_outbound_only, now) {
-            self.queue_notice(Notice::Ack(event));
+        for (id, acks) in self.ack_waits.finish(all, is_outbound_only, now) {
+            self.queue_notice(Notice::Acks { id, acks });
         }
-    }
-
-    /// Requests that the driver finds out whether `peer` has the writes of `writer` up to `sequence`.
-    fn query_ack_through_driver(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
-        self.queue_notice(Notice::Ack(AckEvent::Query { peer: peer.clone(), writer, sequence }));
     }
 
     /// Returns the members from which to request the acknowledgements of `wait`.
@@ -203,7 +175,7 @@ impl<S: State> Engine<S> {
             let id = &member.id;
             let is_slow = member.status == Status::Suspect || self.ack_waits.is_slow(id, now);
             let is_indirect = targets.iter().all(|(target, _)| target != id);
-            (is_slow, !self.links.supports(id, wire::ACKS), is_indirect, id < own, id.clone())
+            (is_slow, is_indirect, id < own, id.clone())
         };
         let mut connected: Vec<_> =
             peers.iter().filter_map(|id| members.member(id)).filter(is_eligible).map(rank).collect();
@@ -222,28 +194,15 @@ impl<S: State> Engine<S> {
     /// The peer's responses limit the rate of such messages, because only one can be unacknowledged.
     pub(in crate::engine) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| outbox.is_ack_request_pending)
-            && self.ack_limit.is_exempt_from_limiter(&self.config.tuning)
+            && self.config.ack_limit.is_exempt_from_limiter(&self.config.tuning)
             && self.ack_waits.is_ready_for_request(peer)
     }
 
-    /// Adds the pending request for `peer` to a message's extensions. The driver queries the peer for any part of
-    /// the request that the peer would ignore.
+    /// Adds the pending request for `peer` to a message's extensions.
     pub(in crate::engine) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
         let Some(request) = self.ack_waits.take_request(peer) else { return };
-        if self.links.supports(peer, wire::ACKS) {
-            extensions.ack_request = Some(request);
-        } else {
-            let writer = Writer { node: self.config.id.clone(), generation: request.generation };
-            self.query_ack_through_driver(peer, writer, request.last_sequence);
-        }
-        let Some(request) = self.ack_waits.take_dependency_request(peer) else { return };
-        if self.links.supports(peer, wire::DEPENDENCIES) {
-            extensions.ack_dependencies = Some(request);
-        } else {
-            for dependency in request.dependencies {
-                self.query_ack_through_driver(peer, dependency.writer, dependency.sequence);
-            }
-        }
+        extensions.ack_request = Some(request);
+        extensions.ack_dependencies = self.ack_waits.take_dependency_request(peer);
     }
 
     /// Acknowledges the requested writes that have arrived, and starts anti-entropy for those that are late.

@@ -123,8 +123,6 @@ impl<S: State> Engine<S> {
                 if store == Some(ours) && !self.links.is_browser_client(from) {
                     self.on_in_sync(from, flag);
                     self.on_handoff_complete(from, now);
-                    // A query cannot show that a 0.1 peer satisfies a dependency with a gap.
-                    self.ack_waits.confirm_dependencies(from, now);
                 }
                 match store {
                     // The sender did not ask for a comparison of the state, so only acknowledge the probe.

@@ -26,7 +26,7 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.preferred(peer).and_then(|id| self.links.get(id)) else { return 0 };
         // JSON multiplies the size of a batch.
         let is_accepted = self.links.supports(peer, wire::GROWN_BATCHES) && link.codec == Codec::Postcard;
-        if self.batch_size == BatchSize::Fixed || !is_accepted {
+        if self.config.batch_size == BatchSize::Fixed || !is_accepted {
             return 0;
         }
         let free_bytes = BATCH_BUDGET_BYTES.saturating_sub(self.links.batch_bytes_in_flight());
@@ -37,7 +37,10 @@ impl<S: State> Engine<S> {
     /// suspicions that it cannot receive.
     pub(in crate::engine) fn protect_against_blocked_downlink(&mut self, id: LinkId, now: Instant) {
         // The hubs of an outbound-only node ask each other, and one of them is the sender.
-        if self.batch_size == BatchSize::Fixed || self.is_client() || self.lifecycle != Lifecycle::Running {
+        if self.config.batch_size == BatchSize::Fixed
+            || self.is_client()
+            || self.lifecycle != Lifecycle::Running
+        {
             return;
         }
         let Some(slow_since) = self.links.get(id).and_then(|link| link.flow.slow_frame_since) else { return };

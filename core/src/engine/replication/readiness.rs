@@ -1,11 +1,12 @@
 //! Connects the first sync (`sync::first_sync`) to the engine, and reports readiness to drivers.
 
+use crate::config::SeedPolicy;
 use crate::engine::{Engine, Notice};
 use crate::id::{Address, NodeId};
 use crate::membership::Status;
 use crate::state::State;
 use crate::store::{Store, SyncRecord};
-use crate::sync::first_sync::{SeedPolicy, SeedResponses, SyncConditions, SyncPeer, SyncState, SyncStatus};
+use crate::sync::first_sync::{SeedResponses, SyncConditions, SyncPeer, SyncState, SyncStatus};
 use crate::sync::stall::STALLED_AFTER;
 use crate::time::{Duration, Instant};
 use crate::transport::seeds::Seed;
@@ -19,19 +20,7 @@ impl<S: State> Engine<S> {
         self.first_sync.status()
     }
 
-    /// Sets the time without progress after which a syncing node becomes ready but
-    /// [incomplete](SyncState::Incomplete). The default is 120 s.
-    pub fn set_sync_timeout(&mut self, timeout: Duration) {
-        self.first_sync.timeout = timeout;
-        self.update_first_sync_state();
-    }
-
-    /// Sets whether a node that starts without data waits for its cluster. Call this before the first input.
-    pub fn set_seed_policy(&mut self, policy: SeedPolicy) {
-        self.first_sync.seed_policy = policy;
-    }
-
-    /// Returns `true` while the [seed policy](Self::set_seed_policy) keeps the node in [`SyncState::Starting`].
+    /// Returns `true` while the [seed policy](crate::EngineConfig::seed_policy) keeps the node in [`SyncState::Starting`].
     pub fn awaits_seed(&self) -> bool {
         self.first_sync.awaits_seed(self.seed_responses())
     }
@@ -140,7 +129,7 @@ impl<S: State> Engine<S> {
 
     fn may_miss_synced_peer(&self) -> bool {
         // Without a seed policy, nothing shows that the node has found its whole cluster.
-        if self.first_sync.seed_policy == SeedPolicy::Optional || !self.first_sync.awaits_synced_peer() {
+        if self.config.seed_policy == SeedPolicy::Optional || !self.first_sync.awaits_synced_peer() {
             return true;
         }
         let lacks_seed = !self.first_sync.has_synchronised && self.unresponsive_seeds().next().is_some();

@@ -225,13 +225,12 @@ impl Agent {
         while self.outputs.is_empty() {
             if let Some(output) = self.engine.poll() {
                 // A revocation must precede its event, which wakes watchers.
-                if let rumormill_core::Output::Event(event) = &output {
-                    self.on_event(event, now);
+                match &output {
+                    rumormill_core::Output::Event(event) => self.on_event(event, now),
+                    rumormill_core::Output::Notice(notice) => self.on_notice(notice, now),
+                    _ => {}
                 }
                 self.outputs.push_back(Output::Engine(output));
-            } else if let Some(notice) = self.engine.next_notice() {
-                self.on_notice(&notice, now);
-                self.outputs.push_back(Output::Notice(notice));
             } else if !self.maintain(now) {
                 break;
             }

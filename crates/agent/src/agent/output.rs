@@ -6,15 +6,13 @@ use crate::rollouts::MarkUpdate;
 use crate::services::CheckJob;
 use crate::tokens::TokenId;
 use rumormill_core::TraceEvent;
-use rumormill_core::engine::Notice;
 use rumormill_rollout::RolloutId;
 use std::collections::BTreeMap;
 
 #[derive(Debug)]
 pub enum Output {
-    /// Dial, send, close, or publish an event.
+    /// Dial, send, close, or handle an event or a notice.
     Engine(rumormill_core::Output),
-    Notice(Notice),
     /// Add a client's write to the trace.
     Trace(TraceEvent),
     /// Reject this token from now on, and close its connections.

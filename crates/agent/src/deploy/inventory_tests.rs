@@ -24,7 +24,8 @@ impl Node {
     fn new() -> Self {
         let id = NodeId::new("a").expect("a valid name");
         let address = Address::new("ws://127.0.0.1:1/gossip").ok();
-        let config = EngineConfig { address, ..EngineConfig::new("test", id.clone()) };
+        let mut config = EngineConfig::new("test", id.clone());
+        config.address = address;
         let engine = Engine::new(config, Store::new(id, Generation(1)), 1, Instant::ZERO);
         Self(engine.expect("a valid configuration"))
     }

@@ -49,7 +49,8 @@ impl TestHub {
     fn new() -> Self {
         let id = NodeId::new("hub").expect("a valid name");
         let address = Address::new("ws://127.0.0.1:1/gossip").ok();
-        let config = EngineConfig { address, ..EngineConfig::new("test", id.clone()) };
+        let mut config = EngineConfig::new("test", id.clone());
+        config.address = address;
         let now = Instant::from_micros(1_000_000);
         let mut engine =
             Engine::new(config, Store::new(id, Generation(1)), 1, now).expect("a valid configuration");

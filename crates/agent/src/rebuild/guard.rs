@@ -165,7 +165,7 @@ impl EpochGuard {
             Output::Close { link, .. } => {
                 self.links.table.remove(link);
             }
-            Output::Dial { .. } | Output::Event(_) => {}
+            _ => {}
         }
         Some(output)
     }

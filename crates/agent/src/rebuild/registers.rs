@@ -150,7 +150,8 @@ mod tests {
     fn record_of_a_running_process_with_the_same_name_is_removed_only_once() {
         let name = NodeId::new("a").expect("a valid name");
         let started_at = Instant::from_micros(1_000_000);
-        let config = EngineConfig { generation: Generation(2), ..EngineConfig::new("test", name.clone()) };
+        let mut config = EngineConfig::new("test", name.clone());
+        config.generation = Generation(2);
         let store = Store::new(name.clone(), Generation(2));
         let mut engine = Engine::new(config, store, 1, started_at).expect("a valid configuration");
         let record = HeldRecord {

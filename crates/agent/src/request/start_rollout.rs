@@ -19,7 +19,7 @@ use rumormill_core::engine::SyncState;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, hash, record, service_name};
 use rumormill_rollout::{
-    self, Connectivity, InvalidWaves, Options, Plan, Proposal, StartError, Starter, Waves, Write,
+    self as rollout, Connectivity, InvalidWaves, Options, Plan, Proposal, StartError, Starter, Waves, Write,
 };
 use std::sync::Arc;
 use std::time;

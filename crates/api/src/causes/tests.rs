@@ -1,7 +1,7 @@
 use super::*;
 use crate::incidents::NodeMaintenance;
-use crate::{Extended, IncidentView, InstanceView, MemberView, ServiceView};
-use rumormill_core::{Generation, Health, Incarnation, NodeId, Status};
+use crate::{Extended, IncidentView, InstanceView, MemberView};
+use rumormill_core::{Generation, Health, Incarnation, Member, NodeId, Service, Status};
 use std::ops::Range;
 
 const SECOND_US: u64 = 1_000_000;
@@ -42,16 +42,8 @@ impl Cluster {
         }
         let auth = (0..size).map(|node| (node, "auth"));
         for (node, name) in auth.chain([(1, "shop"), (2, "shop"), (2, "search")]) {
-            let mut instance = InstanceView::from(ServiceView {
-                node: id(node),
-                name: name.to_owned(),
-                health: Health::Up,
-                reason: String::new(),
-                address: None,
-                port: None,
-                tags: Default::default(),
-                ttl_ms: None,
-            });
+            let member = Member::new(id(node), Generation(1), Status::Alive, None);
+            let mut instance = InstanceView::new(&member, &Service::new(name).into());
             instance.id = format!("{name}-{node}");
             cluster.instances.push(instance);
         }

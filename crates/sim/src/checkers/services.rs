@@ -30,8 +30,10 @@ impl Checker for ServiceChecker {
 fn find_service_mismatch(at: &NodeView<'_>, of: &NodeView<'_>, are_hubs_stable: bool) -> Option<String> {
     let held = member_record(at, of)?;
     let Some(own) = member_record(of, of) else {
-        let mut services = at.engine?.services().filter(|(node, _)| *node == of.id);
-        let up = services.find(|(_, service)| service.health != Health::Down)?.1;
+        let instances = at.engine?.instances().filter(|(member, _)| member.id == *of.id);
+        let mut services =
+            instances.map(|(member, instance)| instance.service_with_effective_health(member.status));
+        let up = services.find(|service| service.health != Health::Down)?;
         return Some(format!(
             "{} is not running, but {} lists its service '{}' as {}",
             of.id, at.id, up.name, up.health

@@ -76,7 +76,7 @@ pub enum Condition {
         /// The rate from the node, or 0 for no limit.
         up_bytes_per_s: u32,
     },
-    /// Sets the [heartbeat](rumormill_core::Engine::set_heartbeat) of an outbound-only node, until it restarts.
+    /// Sets the [heartbeat](rumormill_core::EngineConfig::heartbeat) of an outbound-only node, until it restarts.
     Heartbeat {
         /// The node.
         node: u32,

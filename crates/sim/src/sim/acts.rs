@@ -62,7 +62,8 @@ impl Sim {
             Act::Publish { node, service, health, reason, ttl_ms } => {
                 let service =
                     Service { ttl_ms: *ttl_ms, ..Service::new(service) }.with_health(*health, reason);
-                self.with_engine(*node, |engine, now| engine.publish(service, now))??;
+                service.check()?;
+                self.with_engine(*node, |engine, now| engine.register(service.into(), now))??;
                 Ok(())
             }
             Act::Withdraw { node, service } => {
@@ -145,16 +146,16 @@ impl Sim {
             self.seed_nodes(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
         let host = &mut self.hosts[node];
         let generation = host.generation;
-        let config = EngineConfig {
-            address: Some(host.address.clone()),
-            generation,
-            join,
-            tuning: self.tuning,
-            first_round: self.scenario.first_round,
-            preview: node < self.scenario.ahead,
-            tracing: true,
-            ..EngineConfig::new(CLUSTER, host.id.clone())
-        };
+        let mut config = EngineConfig::new(CLUSTER, host.id.clone());
+        config.address = Some(host.address.clone());
+        config.generation = generation;
+        config.join = join;
+        config.tuning = self.tuning;
+        config.first_round = self.scenario.first_round;
+        config.preview = node < self.scenario.ahead;
+        config.zone_tag = ZONE_TAG.into();
+        config.batch_size = self.batch_size;
+        config.tracing = true;
         let seed = hash::part("engine", &[self.scenario.seed, u64::from(node), generation.0]);
         host.clock.reset_process_clock();
         let now = host.clock.process_time_at(self.now);
@@ -167,8 +168,6 @@ impl Sim {
             Engine::with_members(config, store, members, seed, now)
         };
         let mut engine = engine.expect("the scenario was validated");
-        engine.set_zone_tag(ZONE_TAG);
-        engine.set_batch_size(self.batch_size);
         engine.rejoin(host.saved_peer_addresses.clone(), now);
         if recovered {
             for watch in &mut self.tracked_writes {

@@ -136,6 +136,8 @@ impl Sim {
                         self.connections.close_end(end, Some(refusal), now, &mut self.queue);
                     }
                 }
+                // Notices are not part of traces.
+                _ => {}
             }
         }
         self.schedule_engine_timer(node);

@@ -72,7 +72,12 @@ fn run_with_every_fault_replays_exactly() {
     assert!(sim.is_converged());
     assert!(all_alive(&sim));
     for node in sim.iter() {
-        let services: Vec<_> = node.engine.expect("all are up").services().collect();
+        let services: Vec<_> = node
+            .engine
+            .expect("all are up")
+            .instances()
+            .map(|(member, instance)| (&member.id, instance.service_with_effective_health(member.status)))
+            .collect();
         let [(_, web)] = services.as_slice() else { panic!("{} sees {services:?}", node.id) };
         assert_eq!(
             (web.name.as_str(), web.health, web.reason.as_str()),

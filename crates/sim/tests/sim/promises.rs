@@ -80,7 +80,11 @@ fn changed_service_is_listed() {
                 Act::Publish { node, service: "web".into(), health, reason: String::new(), ttl_ms: None },
             );
             within(sim, PATIENCE_MS, "listed", |sim| {
-                engines(sim).all(|engine| engine.services().any(|(_, service)| service.health == health))
+                engines(sim).all(|engine| {
+                    engine.instances().any(|(member, instance)| {
+                        instance.service_with_effective_health(member.status).health == health
+                    })
+                })
             })
         };
         publish(Health::Up).max(publish(Health::Down))

@@ -45,11 +45,11 @@ use writer::FrameWriter;
 
 /// Maximum number of frames in a link's send queue. It equals the number of frames that the engine emits
 /// before it closes a link as stalled.
-pub const LINK_QUEUE_MAX: usize = CONTROL_FRAMES_MAX;
+pub(crate) const LINK_QUEUE_MAX: usize = CONTROL_FRAMES_MAX;
 
 /// Time limit for a closing link to flush its queue and for the peer to close its end. It allows several
 /// round trips on any network.
-pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An event that a link task reports to the driver.
 #[derive(Debug)]

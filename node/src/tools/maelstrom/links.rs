@@ -150,6 +150,8 @@ impl VirtualLinks {
                     self.enqueue(wire.peer, part, now);
                 }
                 Output::Event(event) => log::engine_event(engine.id(), &event),
+                Output::Notice(notice) => log::engine_notice(engine.id(), &notice),
+                _ => {}
             }
         }
     }

@@ -230,12 +230,10 @@ impl MaelstromServer {
             members.merge(Member::new(id(other)?, generation, Status::Alive, Some(address(other)?)));
         }
         let own = id(&name)?;
-        let config = EngineConfig {
-            address: Some(address(&name)?),
-            generation,
-            tuning: self.tuning,
-            ..EngineConfig::new(CLUSTER, own.clone())
-        };
+        let mut config = EngineConfig::new(CLUSTER, own.clone());
+        config.address = Some(address(&name)?);
+        config.generation = generation;
+        config.tuning = self.tuning;
         let store = Store::new(own, Generation(self.generation_ms));
         let mut engine = Engine::with_members(config, store, members, self.seed, now)?;
         let mut links = VirtualLinks::default();

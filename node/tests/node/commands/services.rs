@@ -3,7 +3,7 @@ use super::fixture::Fixture;
 use super::signal;
 use super::{Process, until};
 use crate::support::{node, request};
-use rumormill_node::cluster::instances;
+use rumormill_node::cluster::select;
 #[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -81,7 +81,7 @@ async fn api_rejects_health_check_definitions() {
     {
         assert_eq!(request(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
     }
-    assert_eq!(node.services().await, Ok(Vec::new()));
+    assert_eq!(node.catalog().await.expect("the node is running").instances, []);
 }
 
 #[tokio::test]
@@ -94,8 +94,8 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
         assert_eq!(request(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
     }
     let cluster =
-        node.watch_cluster().await.expect("node is running").next().await.expect("initial cluster view");
-    let used = instances("shop", &cluster);
+        node.watch_catalog().await.expect("node is running").next().await.expect("initial cluster view");
+    let used = select("shop", &cluster);
     assert_eq!(
         Vec::from_iter(used.iter().map(|instance| (instance.address.as_deref(), instance.port))),
         [(Some("::1"), None)]

@@ -53,7 +53,7 @@ async fn reads_need_the_read_role_and_writes_the_write_role() {
             } else {
                 check_error(&response, 403, "token");
                 assert_eq!(agent.node.keys("").await, Ok(Vec::new()));
-                assert_eq!(agent.node.services().await, Ok(Vec::new()));
+                assert_eq!(agent.node.catalog().await.expect("the node is running").instances, []);
             }
         }
     }

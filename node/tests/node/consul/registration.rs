@@ -101,7 +101,7 @@ async fn maintenance_holds_an_instance_down_until_it_is_disabled() {
         (json!(["passing", "critical"]), &json!("upgrade"))
     );
     assert_eq!(agent.json("health/service/web?passing").await, json!([]));
-    assert_eq!(agent.node.services().await.expect("the node is running")[0].health, Health::Down);
+    assert_eq!(agent.node.catalog().await.expect("the node is running").instances[0].health, Health::Down);
 
     agent.put("agent/service/maintenance/web?enable=False", "").await;
     assert_eq!(column(&agent.json("health/service/web?passing").await, "/Service/ID"), json!(["web"]));

@@ -131,7 +131,7 @@ async fn nodes_can_leave_join_late_and_have_their_own_settings() {
     cluster.node(0).leave().await.expect("leave");
     let late = cluster.add_node();
     cluster.converged().await;
-    assert_eq!(late.services().await.expect("services").len(), 1);
+    assert_eq!(late.catalog().await.expect("services").instances.len(), 1);
     assert_eq!(statuses(&cluster.node(1)).await[0], Status::Left);
 
     cluster.restart(0).await;

@@ -112,8 +112,10 @@ async fn prepare(nodes: &[NodeHandle]) {
     nodes[0].set(KEY, "old").await.expect("set");
     all_read(nodes, KEY, &json!("old")).await;
     for node in nodes {
-        until("all instances", async || (node.services().await.ok()?.len() == nodes.len()).then_some(()))
-            .await;
+        until("all instances", async || {
+            (node.catalog().await.ok()?.instances.len() == nodes.len()).then_some(())
+        })
+        .await;
     }
 }
 

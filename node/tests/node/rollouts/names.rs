@@ -18,7 +18,7 @@ async fn instances_consumers_tokens_and_plans_match_in_any_case() {
     instance.id = SERVICE.to_owned();
     nodes[1].register(instance).await.expect("the instance is valid");
     until("the other spelling", async || {
-        nodes[0].services().await.ok()?.into_iter().find(|service| service.name == "Shop")
+        nodes[0].catalog().await.ok()?.instances.iter().any(|service| service.name == "Shop").then_some(())
     })
     .await;
     let claims = Claims::new(Role::Read).staging("sHoP").expect("a valid service");

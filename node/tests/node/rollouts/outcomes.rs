@@ -104,8 +104,10 @@ async fn check_that_fails_below_its_threshold_does_not_pass() {
     let check = json!({ "http": site.url(), "interval_ms": 1_000, "failures": 1_000 });
     let body = json!({ "name": SERVICE, "checks": [check] }).to_string();
     assert_eq!(request(&node, "POST", "/api/v1/services", &[], &body).await.status, 200);
-    until("a passing check", async || (node.services().await.ok()?[0].health == Health::Up).then_some(()))
-        .await;
+    until("a passing check", async || {
+        (node.catalog().await.ok()?.instances[0].health == Health::Up).then_some(())
+    })
+    .await;
     site.set_status(500);
 
     let consumer = Consumer::start(&node, Healthy).await;

@@ -211,7 +211,7 @@ async fn check_all_close(server: &Server, pending: Vec<PendingRequest>) {
     let faults: Vec<String> = outcomes.into_iter().flatten().collect();
     assert!(faults.is_empty(), "{faults:#?}");
     assert_eq!(server.node.get(LATER).await, Ok(Some(LATER.into())));
-    let services = server.node.services().await.expect("the node is running");
+    let services = server.node.catalog().await.expect("the node is running").instances.clone();
     let names: Vec<&str> = services.iter().map(|service| service.name.as_str()).collect();
     assert_eq!(names, [LATER]);
 }

@@ -246,7 +246,7 @@ async fn every_documented_route_enforces_the_scope() {
     assert_eq!(fixture.send("HEAD", "/api/v1/keys/app/a", &[], "").await.status, 200);
     assert_eq!(node.get("app/new").await, Ok(Some(json!(1))));
     assert_eq!(node.get("web/b").await, Ok(None));
-    assert_eq!(node.services().await, Ok(Vec::new()));
+    assert_eq!(node.catalog().await.expect("the node is running").instances, []);
     assert_eq!(entries_outside(node).await, before);
 }
 

@@ -215,7 +215,7 @@ impl Machine {
                 Output::Event(Event::Changed { key, from, .. }) if !is_reserved(key.as_str()) => {
                     self.last_change = Some(KeyChange { key, from })
                 }
-                Output::Event(_) => {}
+                _ => {}
             }
         }
     }

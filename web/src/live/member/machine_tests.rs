@@ -106,7 +106,7 @@ impl Pair {
             Output::Dial { link, .. } => {
                 self.node.handle(Input::LinkDown { link, reason: "no".into() }, self.now);
             }
-            Output::Event(_) => {}
+            _ => {}
         }
     }
 

@@ -95,7 +95,7 @@ fn deliver_outputs(engines: &mut [Engine<Store>; 2], now: Instant) -> bool {
                 Output::Close { link, refusal } => {
                     engines[receiver].handle(Input::LinkClosed { link: other_end(link), refusal }, now);
                 }
-                Output::Event(_) => {}
+                _ => {}
             }
         }
     }

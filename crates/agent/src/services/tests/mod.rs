@@ -46,7 +46,8 @@ fn with_check(check: CheckDefinition) -> ServiceRegistry {
 fn engine() -> Engine<Store> {
     let id = NodeId::new("a").expect("a valid name");
     let address = rumormill_core::Address::new("ws://127.0.0.1:1/gossip").ok();
-    let config = EngineConfig { address, ..EngineConfig::new("test", id.clone()) };
+    let mut config = EngineConfig::new("test", id.clone());
+    config.address = address;
     Engine::new(config, Store::new(id, Generation(1)), 1, at(0)).expect("a valid configuration")
 }
 

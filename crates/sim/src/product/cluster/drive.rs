@@ -6,7 +6,7 @@ use crate::network::FrameMetadata;
 use crate::product::truth::NodeTruth;
 use crate::queue::Scheduled;
 use rumormill_agent::{Agent, Output};
-use rumormill_core::engine::{AckEvent, Notice};
+use rumormill_core::engine::Notice;
 use rumormill_core::store::Key;
 use rumormill_core::{Cause, Duration, Event, Input, Instant, MessageKind, Output as EngineOutput};
 use std::mem;
@@ -131,7 +131,7 @@ impl Cluster {
                     self.process_mut(node).agent.handle(Input::Sent { link }, now);
                 }
                 Output::Engine(EngineOutput::Close { link, refusal }) => self.close(node, link, refusal),
-                Output::Notice(Notice::Ack(AckEvent::Done { id, acks, .. })) => {
+                Output::Engine(EngineOutput::Notice(Notice::Acks { id, acks, .. })) => {
                     self.process_mut(node).tasks.finished_acks.push((id, acks));
                 }
                 Output::Hub(output) => self.perform_hub_output(node, output),
@@ -139,10 +139,7 @@ impl Cluster {
                 Output::RunChecks(jobs) => self.run_checks(node, &jobs),
                 Output::SaveMark(update) => self.save_mark(node, update),
                 Output::StagedChanged(staged) => self.on_staged_changed(node, &staged),
-                Output::Engine(EngineOutput::Event(_))
-                | Output::Notice(_)
-                | Output::Trace(_)
-                | Output::Revoked(_) => {}
+                Output::Engine(_) | Output::Trace(_) | Output::Revoked(_) => {}
             }
         }
         if has_changed {

@@ -11,7 +11,8 @@ use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
-use rumormill_core::engine::{AckId, SeedPolicy, SyncState};
+use rumormill_core::config::SeedPolicy;
+use rumormill_core::engine::{AckId, SyncState};
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
 use rumormill_rollout::RolloutId;
@@ -160,20 +161,17 @@ impl Host {
             has_disk,
             check_clock_behind_us: self.wall_offset_us,
         };
-        let engine_config = EngineConfig {
-            address: Some(own_address),
-            generation,
-            join: seeds,
-            // The network needs the kind of each frame.
-            tracing: true,
-            ..EngineConfig::new("test", node_id(node))
-        };
+        let mut engine_config = EngineConfig::new("test", node_id(node));
+        engine_config.address = Some(own_address);
+        engine_config.generation = generation;
+        engine_config.join = seeds;
+        engine_config.seed_policy = if self.is_pod { SeedPolicy::Required } else { SeedPolicy::OtherSeeds };
+        // The network needs the kind of each frame.
+        engine_config.tracing = true;
         let new_engine = if self.is_outbound_only { Engine::outbound_only } else { Engine::new };
         let create_engine = |store| new_engine(engine_config, store, options.seed ^ now.as_micros(), wall);
         let mut agent =
             Agent::new(recovered, agent_config, create_engine, wall).expect("a valid configuration");
-        let seed_policy = if self.is_pod { SeedPolicy::Required } else { SeedPolicy::OtherSeeds };
-        agent.engine_mut(wall).set_seed_policy(seed_policy);
         agent.engine_mut(wall).rejoin(contacts, wall);
 
         let offset_us = self.wall_offset_us;
