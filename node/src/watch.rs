@@ -8,7 +8,8 @@ use crate::observability::subscription::Subscription;
 use crate::read::{ScopedReader, WatchFeed};
 use crate::runtime::events::WatchFrom;
 use futures_util::Stream;
-use rumormill_agent::convert::{KeyEvent, to_entry_view};
+use rumormill_agent::convert::to_entry_view;
+use rumormill_api::exact;
 use rumormill_api::{MemberEvent, WatchEvent};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -71,7 +72,7 @@ impl NodeHandle {
 /// always delivered. The stream ends when the node stops.
 #[derive(Debug)]
 pub struct Watch {
-    events: mpsc::Receiver<KeyEvent>,
+    events: mpsc::Receiver<exact::WatchEvent>,
 }
 
 impl Watch {
@@ -109,16 +110,11 @@ impl Stream for Watch {
     }
 }
 
-fn to_public(event: KeyEvent) -> WatchEvent {
-    let KeyEvent { resume_id, at_us, from_peer, key, kind, entry } = event;
-    WatchEvent {
-        id: resume_id,
-        at_us,
-        from: from_peer,
-        key,
-        kind,
-        entry: entry.map(|entry| to_entry_view(entry.base)),
-    }
+fn to_public(event: exact::WatchEvent) -> WatchEvent {
+    let mut public = WatchEvent::new(event.at_us, event.key, event.kind, event.entry.map(to_entry_view));
+    public.id = event.id;
+    public.from = event.from;
+    public
 }
 
 /// A stream of member status changes. Use [`MemberEvents::next`] or the [`Stream`] implementation.

@@ -1,10 +1,7 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{
-    Catalog, EntryView, ExtendedMemberList, InstanceView, MemberList, MemberListExtension, MemberView,
-    ReportView,
-};
+use rumormill_api::{Catalog, EntryView, InstanceView, MemberList, MemberView, ReportView};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::StatusReport;
 use rumormill_core::{Engine, Instant, Kind, NodeId, State, Status, Store};
@@ -19,27 +16,27 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
     let linked = engine.linked_peers();
     let unanswered: BTreeMap<&NodeId, Instant> = engine.unanswered().collect();
-    let view = |member: &rumormill_core::Member| MemberView {
-        id: member.id.clone(),
-        status: member.status,
-        generation: member.generation,
-        incarnation: member.incarnation,
-        tags: member.tags().cloned().unwrap_or_default(),
-        address: member.address.as_ref().map(ToString::to_string),
-        is_self: member.id == *engine.id(),
-        linked: linked.contains(&member.id),
-        unanswered_ms: unanswered.get(&member.id).map(|since| now.since(*since).as_millis()),
-        report: engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report)),
+    let view = |member: &rumormill_core::Member| {
+        let mut view =
+            MemberView::new(member.id.clone(), member.status, member.generation, member.incarnation);
+        view.tags = member.tags().cloned().unwrap_or_default();
+        view.address = member.address.as_ref().map(ToString::to_string);
+        view.is_self = member.id == *engine.id();
+        view.linked = linked.contains(&member.id);
+        view.unanswered_ms = unanswered.get(&member.id).map(|since| now.since(*since).as_millis());
+        view.report = engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report));
+        view
     };
     engine.members().iter().map(view).collect()
 }
 
-pub fn member_list(engine: &Engine<Store>, now: Instant) -> ExtendedMemberList {
-    let mut extension = MemberListExtension::default();
+pub fn member_list(engine: &Engine<Store>, now: Instant) -> MemberList {
+    let mut list = MemberList::default();
+    list.members = members(engine, now);
     for member in engine.members().iter().filter(|member| member.status == Status::Down) {
-        extension.down_for_ms.insert(member.id.to_string(), engine.inactive_for(&member.id, now).as_millis());
+        list.down_for_ms.insert(member.id.to_string(), engine.inactive_for(&member.id, now).as_millis());
     }
-    ExtendedMemberList::new(MemberList { members: members(engine, now) }, extension)
+    list
 }
 
 pub fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {
@@ -58,18 +55,18 @@ pub fn catalog(engine: &Engine<Store>, now: Instant) -> Catalog {
 }
 
 fn report_view(engine: &Engine<Store>, at: Instant, report: &StatusReport) -> ReportView {
-    ReportView {
-        at_us: engine.state().unix(at).as_micros(),
-        version: report.version,
-        store: format_hash(report.store.0),
-        in_sync: report.store == engine.state().version().hash,
-        active: report.active,
-        known: report.known,
-        sent_messages: report.sent_messages,
-        sent_bytes: report.sent_bytes,
-        throttled: report.throttled,
-        tokens: report.tokens,
-    }
+    let mut view = ReportView::default();
+    view.at_us = engine.state().unix(at).as_micros();
+    view.version = report.version;
+    view.store = format_hash(report.store.0);
+    view.in_sync = report.store == engine.state().version().hash;
+    view.active = report.active;
+    view.known = report.known;
+    view.sent_messages = report.sent_messages;
+    view.sent_bytes = report.sent_bytes;
+    view.throttled = report.throttled;
+    view.tokens = report.tokens;
+    view
 }
 
 /// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
@@ -90,38 +87,9 @@ pub fn entry_of_kind(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<En
 /// An entry as the HTTP API sends it, with numbers at full precision.
 pub type Entry = exact::EntryView;
 
-/// An entry with the fields that were added after 0.1.1.
-pub type ExtendedEntry = rumormill_api::Extended<Entry, rumormill_api::EntryExtension>;
-
-/// An [`exact::WatchEvent`] whose entry has the newer fields.
-#[derive(Debug, PartialEq, Serialize)]
-pub struct KeyEvent {
-    #[serde(rename = "id", skip_serializing_if = "Option::is_none")]
-    pub resume_id: Option<String>,
-    pub at_us: u64,
-    #[serde(rename = "from")]
-    pub from_peer: Option<NodeId>,
-    pub key: String,
-    pub kind: Kind,
-    pub entry: Option<ExtendedEntry>,
-}
-
-/// Adds the newer fields to an entry that has just been read from `engine`.
-pub fn extended_entry(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
-    let mut extension = rumormill_api::EntryExtension::default();
-    // Bytes are shown as a list, so other values need no second lookup.
-    if entry.kind == Kind::Register && entry.value.0.get().starts_with('[') {
-        let value = Key::new(&entry.key).ok().and_then(|key| engine.state().register(&key));
-        extension.binary = matches!(value, Some(rumormill_core::Value::Bytes(_)));
-    }
-    ExtendedEntry::new(entry, extension)
-}
-
 /// Converts an entry to the library's type, whose numbers are limited to machine precision.
 pub fn to_entry_view(entry: Entry) -> EntryView {
-    let Entry { key, kind, value, author, stamp_us, expires_us, version } = entry;
-    let value = serde_json::from_str(value.0.get()).unwrap_or_default();
-    EntryView { key, kind, value, author, stamp_us, expires_us, version }
+    entry.map_value(|value| serde_json::from_str(value.0.get()).unwrap_or_default())
 }
 
 pub fn entry_from_reading(key: &Key, reading: &Reading<'_>) -> Entry {
@@ -137,19 +105,14 @@ pub fn entry_from_reading(key: &Key, reading: &Reading<'_>) -> Entry {
         }
         Reading::Set { elements } => (to_raw_json_array(elements), None, None),
     };
-    let key = key.as_str().to_owned();
-    let mut view = Entry {
-        key,
-        kind: reading.kind(),
-        value: Json(value),
-        author,
-        stamp_us,
-        expires_us: None,
-        version: String::new(),
-    };
-    // The expiry time depends on each node's clock, so it is excluded from the version.
+    let mut view = Entry::new(key.as_str().to_owned(), reading.kind(), Json(value));
+    view.author = author;
+    view.stamp_us = stamp_us;
+    // The expiry time depends on each node's clock, so it is excluded from the version. So is `binary`, because
+    // clients store versions.
     view.version = entry_version(&view);
     view.expires_us = expires_us;
+    view.binary = matches!(reading, Reading::Register { value: rumormill_core::Value::Bytes(_), .. });
     view
 }
 

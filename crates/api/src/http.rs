@@ -6,79 +6,18 @@
 //! request.
 
 use crate::role::Role;
+use crate::rollouts::RevokedRollouts;
+use crate::sync::SyncView;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
-use rumormill_core::{Generation, Incarnation, NodeId, Status, Tags, Tuning};
-use serde::{Deserialize, Deserializer, Serialize};
+use rumormill_core::{Generation, Incarnation, NodeId, Status, Tags};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub use crate::extension::KeyPage;
-pub use crate::values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent};
-
-/// Response to `GET status`: the state of this node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct StatusView {
-    /// Name of the node.
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
-    pub node: NodeId,
-    /// Name of the cluster.
-    pub cluster: String,
-    /// Start time of the node, in milliseconds since the Unix epoch. It distinguishes restarts of the same
-    /// node.
-    #[cfg_attr(feature = "openapi", schema(value_type = u64))]
-    pub generation: Generation,
-    /// SWIM incarnation number. It increases each time the node refutes a report that it is suspect or down.
-    #[cfg_attr(feature = "openapi", schema(value_type = u64))]
-    pub incarnation: Incarnation,
-    /// Membership status of the node in its own member list.
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
-    pub status: Status,
-    /// Address that the node advertises to its peers.
-    pub address: Option<String>,
-    /// Rumormill version of the node.
-    pub version: String,
-    /// Operating system process ID.
-    pub pid: u32,
-    /// How the node is protected from unauthorised access.
-    pub protection: Protection,
-    /// Public identifiers of the node's active cluster keys, oldest first. They do not reveal the keys.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub keys: Vec<String>,
-    /// Expiry time of the TLS certificate, in microseconds since the Unix epoch. Absent if the node generated
-    /// its own certificate or does not use TLS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub certificate_expires_us: Option<u64>,
-    /// Time since the node started, in milliseconds.
-    pub uptime_ms: u64,
-    /// Time of this response on the node's clock, in microseconds since the Unix epoch. 0 if the node's
-    /// version does not report it.
-    #[serde(default)]
-    pub at_us: u64,
-    /// Number of members in each status.
-    #[cfg_attr(feature = "openapi", schema(value_type = BTreeMap<String, u32>))]
-    pub members: BTreeMap<Status, u32>,
-    /// Settings that can be changed at run time.
-    #[cfg_attr(feature = "openapi", schema(value_type = Object))]
-    #[serde(deserialize_with = "known_fields")]
-    pub tuning: Tuning,
-    /// Store statistics.
-    pub store: StoreView,
-    /// Disk status. Null if the node does not persist its data.
-    #[serde(default)]
-    pub disk: Option<DiskView>,
-    /// Traffic and activity statistics.
-    pub totals: Totals,
-}
-
-/// Deserializes a `Tuning` and ignores unknown fields, which a newer node may send.
-fn known_fields<'de, D: Deserializer<'de>>(tuning: D) -> Result<Tuning, D::Error> {
-    let mut fields = serde_json::Map::deserialize(tuning)?;
-    let known = serde_json::to_value(Tuning::default()).expect("Tuning is serializable");
-    fields.retain(|name, _| known.get(name).is_some());
-    serde_json::from_value(fields.into()).map_err(serde::de::Error::custom)
-}
+pub use crate::status::{DiskView, Protection, RepairView, StatusView, StoreView, Totals};
+pub use crate::values::{EntryView, KeyList, SetBody, SetChange, SetKind, SetView, WatchEvent};
 
 /// Request body of `POST codes`, which creates a one-time login code for the dashboard.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -88,15 +27,37 @@ pub struct CodeBody {
     /// Validity period of the code, in milliseconds. The default is one minute and the maximum is one hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
+    /// Name that the history records for the session's writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+}
+
+impl CodeBody {
+    /// Requests a code with the default validity period and without a name.
+    pub fn new(role: Role) -> Self {
+        Self { role, ttl_ms: None, name: None }
+    }
 }
 
 /// Request and response body of `POST revocations`.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RevokeBody {
     /// The access token to revoke, or its ID. The response contains the ID.
     pub token: String,
+    /// The effect on rollouts. Present only in the response to a request with `?rollouts=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(read_only))]
+    pub rollouts: Option<RevokedRollouts>,
+}
+
+impl RevokeBody {
+    /// Creates a request.
+    pub fn new(token: String) -> Self {
+        Self { token, rollouts: None }
+    }
 }
 
 /// Response to `POST codes`: a one-time login code for the dashboard.
@@ -108,84 +69,6 @@ pub struct CodeView {
     pub code: Option<String>,
 }
 
-/// Status of a node's persistent storage.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct DiskView {
-    /// Number of times the node has committed changes to disk.
-    pub commits: u64,
-    /// The current write error. Null if writes succeed.
-    pub refused: Option<String>,
-}
-
-/// How a node is protected from unauthorised access.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub enum Protection {
-    /// Access requires the cluster key or a token signed with it.
-    Key,
-    /// The node has no cluster key and is reachable only from its own machine.
-    Loopback,
-    /// The node is unprotected: any client that can reach it can read and write.
-    None,
-}
-
-/// Statistics of a node's store.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct StoreView {
-    /// Number of entries of all kinds.
-    pub keys: u32,
-    /// Total size of all keys and values, in bytes.
-    pub bytes: u64,
-    /// Number of writes that the node has seen.
-    pub version: u64,
-    /// Hash of the writes that the node has seen. Nodes that have seen the same writes have the same hash.
-    pub hash: String,
-    /// Progress of anti-entropy repair. Present only during a repair that takes several messages.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub repair: Option<RepairView>,
-}
-
-/// Progress of an anti-entropy repair, in which a new or returning node fetches missing writes from a peer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[doc(alias = "anti-entropy")]
-pub struct RepairView {
-    /// The peer that sends the missing writes.
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
-    pub from: NodeId,
-    /// Number of entries on this node.
-    pub keys: u64,
-    /// Number of entries on the peer.
-    pub of: u64,
-}
-
-/// Activity counters since the node started, and the current state of its connections.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Totals {
-    /// Number of gossip rounds started.
-    pub rounds: u64,
-    /// Number of messages sent.
-    pub sent_messages: u64,
-    /// Bytes sent, excluding transport overhead.
-    pub sent_bytes: u64,
-    /// Number of messages received.
-    pub received_messages: u64,
-    /// Bytes received, excluding transport overhead.
-    pub received_bytes: u64,
-    /// Number of sends that the rate limiter deferred.
-    pub throttled: u64,
-    /// Remaining rate-limiter tokens. Null if rate limiting is disabled.
-    pub tokens: Option<u32>,
-    /// Number of peer connections, including those that are being established.
-    pub links: u32,
-    /// Number of members with pending outgoing messages.
-    pub pending: u32,
-}
-
 /// Response to `GET minutes`: per-minute statistics for the last 24 hours.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -195,6 +78,7 @@ pub struct MinuteList {
 }
 
 /// A node's activity during one minute, and its state at the end of that minute.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MinuteView {
@@ -221,14 +105,19 @@ pub struct MinuteView {
 }
 
 /// Response to `GET members`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberList {
     /// All known members, sorted by name.
     pub members: Vec<MemberView>,
+    /// For each member that is down, the time since it was marked as down, in milliseconds. Absent if there is none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub down_for_ms: BTreeMap<String, u64>,
 }
 
 /// A cluster member as seen by this node.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberView {
@@ -263,6 +152,22 @@ pub struct MemberView {
 }
 
 impl MemberView {
+    /// Creates the view of a member without tags, an address, a link or a report.
+    pub fn new(id: NodeId, status: Status, generation: Generation, incarnation: Incarnation) -> Self {
+        Self {
+            id,
+            status,
+            generation,
+            incarnation,
+            tags: Tags::new(),
+            address: None,
+            is_self: false,
+            linked: false,
+            unanswered_ms: None,
+            report: None,
+        }
+    }
+
     /// Returns `true` if the member is a node that accepts no links. Any other member without an address is a browser
     /// client.
     pub fn is_outbound_only(&self) -> bool {
@@ -279,7 +184,8 @@ impl MemberView {
 }
 
 /// Status that a member reported about itself.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ReportView {
     /// Time at which this node received the report, in microseconds since the Unix epoch.
@@ -302,21 +208,6 @@ pub struct ReportView {
     pub throttled: u64,
     /// Remaining rate-limiter tokens of the member. Null if its rate limiting is disabled.
     pub tokens: Option<u32>,
-}
-
-/// The kind of entry that `PUT keys/{key}` writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum SetKind {
-    /// A last-writer-wins register: of concurrent writes, the one with the latest timestamp is read.
-    #[default]
-    Register,
-    /// A multi-value register: all concurrent writes are read until a later write replaces them.
-    MultiValue,
-    /// Writes each element of the given list to a multi-value register as a concurrent value. Used to restore
-    /// a conflict.
-    Conflict,
 }
 
 /// Response to `GET seen/{node}/{generation}`.
@@ -413,7 +304,8 @@ pub struct MemberEvent {
 }
 
 /// An error response in the `application/problem+json` format (RFC 9457).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Problem {
     /// URI reference that identifies the problem type.
@@ -428,4 +320,40 @@ pub struct Problem {
     /// The current entry, if a conditional write failed and the entry exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current: Option<Box<EntryView>>,
+    /// The state of the node's first sync, if the problem type is `not-ready`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync: Option<Box<SyncView>>,
+    /// Why a credential was rejected, if the problem type is `no-token`: `token-unknown`, `token-not-yet-valid`,
+    /// `token-expired`, `token-revoked`, `code-invalid` or `code-unredeemed`. Absent if the request had no credential.
+    /// For `history-incomplete`, why a time was refused: `unrecorded`, `ambiguous-time`, `evicted` or `behind`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Box<str>>,
+    /// The name of the cluster, if the status is 401. `rumormill token --cluster` needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<Box<str>>,
+    /// If a prefix rollback was refused, the latest earlier time that the node accepts, in microseconds since the
+    /// Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier_us: Option<u64>,
+    /// If a prefix rollback was refused, the earliest later time that the node accepts, in the same unit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub later_us: Option<u64>,
+}
+
+impl Problem {
+    /// Creates a problem without further fields.
+    pub fn new(kind: String, title: String, status: u16, detail: String) -> Self {
+        Self {
+            kind,
+            title,
+            status,
+            detail,
+            current: None,
+            sync: None,
+            reason: None,
+            cluster: None,
+            earlier_us: None,
+            later_us: None,
+        }
+    }
 }

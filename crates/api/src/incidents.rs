@@ -9,15 +9,24 @@ use serde::{Deserialize, Serialize};
 pub const KEPT_MAX: usize = 256;
 
 /// The response of `GET incidents`: the latest incidents since the node started.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IncidentList {
     /// The incidents, oldest first.
     pub incidents: Vec<IncidentView>,
+    /// The nodes that are in maintenance now. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub maintenance: Vec<NodeMaintenance>,
+    /// The drift, the halts and the outages of leaves, for the keys in the token's scope: the open ones in the order of their keys,
+    /// and then the latest 64 resolved ones from newest to oldest. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deployments: Vec<DeploymentIncident>,
 }
 
 /// A period in which a member was not alive or a service was not up, or a merge of two clusters, as observed
 /// by the responding node.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IncidentView {
@@ -48,6 +57,39 @@ pub struct IncidentView {
     /// its node`, `maintenance`, `removed` if the member was purged, `released` for a held node, or `expired` for a merge. Null while the
     /// incident is open.
     pub then: Option<String>,
+    /// For an incident of a member, the names of up to 32 services that the member had when the incident began.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub affected: Vec<String>,
+    /// For an incident of an instance, the name of its service. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_name: Option<String>,
+    /// Whether the instance was down because of maintenance. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
+    /// The affected services that had no usable instance at some time during the incident. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub down_services: Vec<String>,
+}
+
+impl IncidentView {
+    /// Creates an open incident of a member.
+    pub fn new(node: NodeId, generation: Generation, state: String, since_us: u64) -> Self {
+        Self {
+            node,
+            generation,
+            service: None,
+            state,
+            reason: String::new(),
+            since_us,
+            began_earlier: false,
+            until_us: None,
+            then: None,
+            affected: Vec::new(),
+            service_name: None,
+            maintenance: false,
+            down_services: Vec::new(),
+        }
+    }
 }
 
 /// A period in which machines had drifted from a key, its bundle was halted, or a service failed on leaves, as observed by the

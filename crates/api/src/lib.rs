@@ -15,7 +15,6 @@ pub mod chunks;
 pub mod deployments;
 #[doc(hidden)]
 pub mod diff;
-mod extension;
 mod facts;
 pub mod held;
 pub mod restores;
@@ -39,17 +38,12 @@ pub mod room;
 pub mod sample;
 #[doc(hidden)]
 pub mod shell;
+mod status;
 mod sync;
 pub mod values;
+pub mod exact;
 
 pub use cluster::{DnsView, OwnerList};
-#[doc(hidden)]
-pub use extension::NamedCodeBody;
-pub use extension::{
-    CapacityLevel, CapacityView, DialErrorView, EntryExtension, Extended, ExtendedIncident,
-    ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, IncidentExtension, MemberListExtension,
-    OutboundPeerView, ProblemExtension, StatusExtension,
-};
 #[doc(hidden)]
 pub use facts::ArrivalRequest;
 pub use facts::FactList;
@@ -67,8 +61,9 @@ pub use instances::{
 #[doc(hidden)]
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
-    ServerMessage, TimedRequest,
+    ServerMessage,
 };
 pub use role::{Role, UnknownRole};
+pub use status::{CapacityLevel, CapacityView, DialErrorView, OutboundPeerView};
 pub use sync::{PARTIAL_DATA_HEADER, StallView, SyncView};
-pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};
+pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent};

@@ -4,7 +4,10 @@
 //! can send requests at any time. If the observer is too slow, the node drops trace records and reports how
 //! many it dropped. The latest state is always delivered.
 
-use crate::http::{EntryView, MemberView, StatusView};
+use crate::facts::FactList;
+use crate::http::MemberView;
+use crate::status::StatusView;
+use crate::values::EntryView;
 use rumormill_core::{Generation, Kind, NodeId, TraceRecord};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
@@ -16,232 +19,212 @@ use serde_json::{Map, Value};
 /// because browsers cannot set other headers on a WebSocket request. The node never selects the second one.
 pub const OBSERVE_SUBPROTOCOL: &str = "rumormill.observe.v1";
 
-/// Defines the messages that contain stored values. Like the bodies in [`crate::values`], they are
-/// instantiated for two value types that have the same JSON representation.
-macro_rules! messages {
-    ($value:ident) => {
-        /// A message from a node to an observer.
-        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-        #[serde(rename_all = "kebab-case")]
-        pub enum ServerMessage {
-            /// An access token for later connections.
-            ///
-            /// This is the first message if the connection was authenticated with a login code. An observer
-            /// that authenticated with a token can later receive tokens for other members.
-            Token {
-                /// The access token, intended only for this observer.
-                token: String,
-                /// The only member that accepts the token. Such a token expires no later than the one that
-                /// the observer presented.
-                #[serde(default, skip_serializing_if = "Option::is_none")]
-                at: Option<NodeId>,
-            },
-            /// The complete state, sent at the start of the connection.
-            Snapshot {
-                /// Current time on the node's clock, in microseconds since the Unix epoch.
-                at_us: u64,
-                /// Status of the node.
-                status: Box<StatusView>,
-                /// All known members.
-                members: Vec<MemberView>,
-                /// All entries of the store.
-                entries: Vec<EntryView>,
-                /// Credential with which the observer can join as a browser client, by offering it as a
-                /// subprotocol of `/gossip`. The part before the first dot is the client's node name. Absent
-                /// if the observer is not allowed to join.
-                #[serde(default, skip_serializing_if = "Option::is_none")]
-                badge: Option<String>,
-            },
-            /// The changes since the previous snapshot or update. Sent at most ten times per second, and once
-            /// per second as a heartbeat when nothing changes.
-            Update {
-                /// Current time on the node's clock, in microseconds since the Unix epoch.
-                at_us: u64,
-                /// Status of the node.
-                status: Box<StatusView>,
-                /// Members that changed.
-                members: Vec<MemberView>,
-                /// Entries that changed.
-                entries: Vec<EntryView>,
-                /// Entries that were deleted or have expired.
-                #[serde(default)]
-                gone: Vec<Gone>,
-            },
-            /// A batch of trace records.
-            Trace {
-                /// The records, oldest first. Records of unknown kinds are skipped when deserializing.
-                #[serde(deserialize_with = "known_records")]
-                records: Vec<TraceRecord>,
-                /// Number of records dropped before this batch because there were too many or the observer
-                /// was too slow.
-                dropped: u64,
-            },
-            /// The response to a request.
-            #[doc(alias = "response")]
-            Answer {
-                /// ID of the request.
-                id: u64,
-                /// Result of the request.
-                reply: Reply,
-            },
-            /// The node is shutting down. This is the last message.
-            #[doc(alias = "shutdown")]
-            Goodbye {
-                /// Name of the node.
-                node: NodeId,
-                /// Reason for the shutdown.
-                reason: String,
-            },
-        }
-
-        /// The result of a request.
-        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-        #[serde(rename_all = "kebab-case")]
-        pub enum Reply {
-            /// The write succeeded. Contains the resulting entry.
-            Done(EntryView),
-            /// The write succeeded, and the key now has no entry.
-            Gone {
-                /// Whether the write changed anything.
-                changed: bool,
-            },
-            /// The result of a query, in the format of the HTTP API.
-            Shown($value),
-            /// The request was rejected and had no effect. Contains the reason.
-            Refused(String),
-        }
-
-        /// A request from an observer to a node.
-        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-        #[serde(deny_unknown_fields)]
-        pub struct Request {
-            /// ID chosen by the observer and repeated in the response.
-            pub id: u64,
-            /// The command to execute.
-            pub command: Command,
-        }
-
-        /// A [`Request`] with an optional TTL and deadline.
-        ///
-        /// Without these fields, both types have the same JSON representation. Nodes of version 0.1.0 reject
-        /// a request that has either field.
-        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-        #[serde(deny_unknown_fields)]
-        pub struct TimedRequest {
-            /// See [`Request::id`].
-            pub id: u64,
-            /// The command to execute.
-            pub command: Command,
-            /// TTL of the value written by [`Command::Set`], in milliseconds. Any other command with a TTL is
-            /// rejected.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub ttl_ms: Option<u64>,
-            /// Time on the node's clock after which the request is rejected, in microseconds since the Unix
-            /// epoch. This prevents a write that was delayed by a paused node or a partition from overwriting
-            /// newer writes.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub deadline_us: Option<u64>,
-        }
-
-        /// The operation of a [`Request`].
-        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-        #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-        pub enum Command {
-            /// Sets a last-writer-wins register.
-            Set {
-                /// Key of the register.
-                key: String,
-                /// The new value.
-                value: $value,
-            },
-            /// Writes to a multi-value register. The write replaces all values that the node has seen, which
-            /// resolves a conflict.
-            Put {
-                /// Key of the register.
-                key: String,
-                /// The new value.
-                value: $value,
-            },
-            /// Adds an element to a set.
-            Add {
-                /// Key of the set.
-                key: String,
-                /// The element to add.
-                element: $value,
-            },
-            /// Removes an element from a set. Additions that the node has not seen yet are unaffected.
-            Remove {
-                /// Key of the set.
-                key: String,
-                /// The element to remove.
-                element: $value,
-            },
-            /// Deletes the entries of all kinds under a key.
-            Delete {
-                /// The key to delete.
-                key: String,
-            },
-            /// Queries a member. The observed node forwards the query, so the observer needs no other
-            /// connection.
-            Query {
-                /// The member to query, which may be the observed node.
-                at: NodeId,
-                /// The data to return.
-                query: PeerQuery,
-            },
-            /// Changes the configuration of a member, like `PATCH config`. Either all changes are applied or
-            /// none.
-            Configure {
-                /// The member to configure, which may be the observed node.
-                at: NodeId,
-                /// The settings and their new values.
-                changes: Map<String, Value>,
-            },
-            /// Adds to a counter.
-            Increment {
-                /// Key of the counter.
-                key: String,
-                /// Amount to add. A negative amount subtracts.
-                by: i64,
-            },
-        }
-
-        impl Command {
-            /// Returns the key that the command modifies, or an empty string if it modifies none.
-            pub fn key(&self) -> &str {
-                match self {
-                    Self::Set { key, .. }
-                    | Self::Put { key, .. }
-                    | Self::Add { key, .. }
-                    | Self::Remove { key, .. }
-                    | Self::Delete { key }
-                    | Self::Increment { key, .. } => key,
-                    Self::Query { .. } | Self::Configure { .. } => "",
-                }
-            }
-
-            /// Returns the kind of entry that the command writes. Returns `None` for commands that do not
-            /// write, and for a delete, which applies to all kinds.
-            pub fn kind(&self) -> Option<Kind> {
-                match self {
-                    Self::Set { .. } => Some(Kind::Register),
-                    Self::Put { .. } => Some(Kind::MultiValue),
-                    Self::Add { .. } | Self::Remove { .. } => Some(Kind::Set),
-                    Self::Delete { .. } | Self::Query { .. } | Self::Configure { .. } => None,
-                    Self::Increment { .. } => Some(Kind::Counter),
-                }
-            }
-        }
-    };
+/// A message from a node to an observer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ServerMessage<V = Value> {
+    /// An access token for later connections.
+    ///
+    /// This is the first message if the connection was authenticated with a login code. An observer
+    /// that authenticated with a token can later receive tokens for other members.
+    Token {
+        /// The access token, intended only for this observer.
+        token: String,
+        /// The only member that accepts the token. Such a token expires no later than the one that
+        /// the observer presented.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at: Option<NodeId>,
+    },
+    /// The complete state, sent at the start of the connection.
+    Snapshot {
+        /// Current time on the node's clock, in microseconds since the Unix epoch.
+        at_us: u64,
+        /// Status of the node.
+        status: Box<StatusView>,
+        /// All known members.
+        members: Vec<MemberView>,
+        /// All entries of the store.
+        entries: Vec<EntryView<V>>,
+        /// Credential with which the observer can join as a browser client, by offering it as a
+        /// subprotocol of `/gossip`. The part before the first dot is the client's node name. Absent
+        /// if the observer is not allowed to join.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        badge: Option<String>,
+    },
+    /// The changes since the previous snapshot or update. Sent at most ten times per second, and once
+    /// per second as a heartbeat when nothing changes.
+    Update {
+        /// Current time on the node's clock, in microseconds since the Unix epoch.
+        at_us: u64,
+        /// Status of the node.
+        status: Box<StatusView>,
+        /// Members that changed.
+        members: Vec<MemberView>,
+        /// Entries that changed.
+        entries: Vec<EntryView<V>>,
+        /// Entries that were deleted or have expired.
+        #[serde(default)]
+        gone: Vec<Gone>,
+    },
+    /// A batch of trace records.
+    Trace {
+        /// The records, oldest first. Records of unknown kinds are skipped when deserializing.
+        #[serde(deserialize_with = "known_records")]
+        records: Vec<TraceRecord>,
+        /// Number of records dropped before this batch because there were too many or the observer
+        /// was too slow.
+        dropped: u64,
+    },
+    /// The response to a request.
+    #[doc(alias = "response")]
+    Answer {
+        /// ID of the request.
+        id: u64,
+        /// Result of the request.
+        reply: Reply<V>,
+    },
+    /// The node is shutting down. This is the last message.
+    #[doc(alias = "shutdown")]
+    Goodbye {
+        /// Name of the node.
+        node: NodeId,
+        /// Reason for the shutdown.
+        reason: String,
+    },
 }
 
-messages!(Value);
+/// The result of a request.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply<V = Value> {
+    /// The write succeeded. Contains the resulting entry.
+    Done(EntryView<V>),
+    /// The write succeeded, and the key now has no entry.
+    Gone {
+        /// Whether the write changed anything.
+        changed: bool,
+    },
+    /// The result of a query, in the format of the HTTP API.
+    Shown(V),
+    /// The request was rejected and had no effect. Contains the reason.
+    Refused(String),
+}
 
-pub(crate) mod exact {
-    use super::*;
-    use crate::exact::{EntryView, Json};
+/// A request from an observer to a node.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Request<V = Value> {
+    /// ID chosen by the observer and repeated in the response.
+    pub id: u64,
+    /// The command to execute.
+    pub command: Command<V>,
+    /// TTL of the value written by [`Command::Set`], in milliseconds. Any other command with a TTL is
+    /// rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<u64>,
+    /// Time on the node's clock after which the request is rejected, in microseconds since the Unix
+    /// epoch. This prevents a write that was delayed by a paused node or a partition from overwriting
+    /// newer writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline_us: Option<u64>,
+}
 
-    messages!(Json);
+impl<V> Request<V> {
+    /// Creates a request without a TTL or a deadline.
+    pub fn new(id: u64, command: Command<V>) -> Self {
+        Self { id, command, ttl_ms: None, deadline_us: None }
+    }
+}
+
+/// The operation of a [`Request`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Command<V = Value> {
+    /// Sets a last-writer-wins register.
+    Set {
+        /// Key of the register.
+        key: String,
+        /// The new value.
+        value: V,
+    },
+    /// Writes to a multi-value register. The write replaces all values that the node has seen, which
+    /// resolves a conflict.
+    Put {
+        /// Key of the register.
+        key: String,
+        /// The new value.
+        value: V,
+    },
+    /// Adds an element to a set.
+    Add {
+        /// Key of the set.
+        key: String,
+        /// The element to add.
+        element: V,
+    },
+    /// Removes an element from a set. Additions that the node has not seen yet are unaffected.
+    Remove {
+        /// Key of the set.
+        key: String,
+        /// The element to remove.
+        element: V,
+    },
+    /// Deletes the entries of all kinds under a key.
+    Delete {
+        /// The key to delete.
+        key: String,
+    },
+    /// Queries a member. The observed node forwards the query, so the observer needs no other
+    /// connection.
+    Query {
+        /// The member to query, which may be the observed node.
+        at: NodeId,
+        /// The data to return.
+        query: PeerQuery,
+    },
+    /// Changes the configuration of a member, like `PATCH config`. Either all changes are applied or
+    /// none.
+    Configure {
+        /// The member to configure, which may be the observed node.
+        at: NodeId,
+        /// The settings and their new values.
+        changes: Map<String, Value>,
+    },
+    /// Adds to a counter.
+    Increment {
+        /// Key of the counter.
+        key: String,
+        /// Amount to add. A negative amount subtracts.
+        by: i64,
+    },
+}
+
+impl<V> Command<V> {
+    /// Returns the key that the command modifies, or an empty string if it modifies none.
+    pub fn key(&self) -> &str {
+        match self {
+            Self::Set { key, .. }
+            | Self::Put { key, .. }
+            | Self::Add { key, .. }
+            | Self::Remove { key, .. }
+            | Self::Delete { key }
+            | Self::Increment { key, .. } => key,
+            Self::Query { .. } | Self::Configure { .. } => "",
+        }
+    }
+
+    /// Returns the kind of entry that the command writes. Returns `None` for commands that do not
+    /// write, and for a delete, which applies to all kinds.
+    pub fn kind(&self) -> Option<Kind> {
+        match self {
+            Self::Set { .. } => Some(Kind::Register),
+            Self::Put { .. } => Some(Kind::MultiValue),
+            Self::Add { .. } | Self::Remove { .. } => Some(Kind::Set),
+            Self::Delete { .. } | Self::Query { .. } | Self::Configure { .. } => None,
+            Self::Increment { .. } => Some(Kind::Counter),
+        }
+    }
 }
 
 /// Deserializes trace records and skips unknown kinds, which a newer node may send.
@@ -315,7 +298,8 @@ pub enum PeerQuery {
 }
 
 /// The result of [`PeerQuery::Past`]: a member's retained trace and its current member list.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PastView {
     /// The member list, as returned by `GET members`.
     pub members: Vec<MemberView>,
@@ -327,6 +311,9 @@ pub struct PastView {
     pub ahead_us: Option<i64>,
     /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,
+    /// The member's facts. Absent if it has none to report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub facts: Option<FactList>,
 }
 
 impl PastView {
@@ -378,7 +365,8 @@ mod tests {
         let message = json!({ "trace": { "dropped": 0, "records": [
             { "at": 1, "node": "a", "event": { "dreamt": {} } }, { "at": 2, "node": "a", "event": "crashed" },
         ] } });
-        let message = serde_json::from_str(&message.to_string()).expect("unknown events are skipped");
+        let message: ServerMessage =
+            serde_json::from_str(&message.to_string()).expect("unknown events are skipped");
         let ServerMessage::Trace { records, .. } = message else { panic!("{message:?}") };
         assert_eq!(records.len(), 1);
     }

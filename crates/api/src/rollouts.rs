@@ -154,16 +154,6 @@ pub struct RevokedRollouts {
     pub unattributed: Vec<RolloutView>,
 }
 
-/// The fields of the response to `POST revocations` that [`RevokeBody`](crate::RevokeBody) does not contain.
-#[non_exhaustive]
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct RevocationExtension {
-    /// The effect on rollouts. Present only in the response to a request with `?rollouts=true`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rollouts: Option<RevokedRollouts>,
-}
-
 /// A rollout, as the responding node sees it.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

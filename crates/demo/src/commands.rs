@@ -3,11 +3,10 @@
 use crate::handle::{Failure, NodeHandle};
 use rumormill_agent::convert::{self, Entry};
 use rumormill_agent::observe::{self, ClockOffsetEstimate, FactFilter, QueryError, QuerySource};
-use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
+use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
-    ArrivalRequest, ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberView, MinuteList,
-    SeenView,
+    ArrivalRequest, FactList, IncidentList, InstanceList, MemberView, MinuteList, SeenView, StatusView,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{TraceRecord, Writer};
@@ -18,7 +17,7 @@ use std::time::Duration;
 /// Returns the response to a frame, or an error if the frame is not a request.
 pub(crate) async fn respond(node: &NodeHandle, frame: &str) -> serde_json::Result<ServerMessage> {
     // A deadline protects against a slow network, which cannot separate the page from its worker.
-    if let Ok(TimedRequest { id, command, ttl_ms, .. }) = serde_json::from_str(frame) {
+    if let Ok(Request { id, command, ttl_ms, .. }) = serde_json::from_str(frame) {
         let result = execute(node, command, ttl_ms.map(Duration::from_millis)).await;
         let reply = result.unwrap_or_else(|error| Reply::Refused(error.to_string()));
         return Ok(ServerMessage::Answer { id, reply });
@@ -77,8 +76,12 @@ impl QuerySource for QueriedMember {
         ""
     }
 
-    async fn status(&self) -> Result<ExtendedStatus, QueryError> {
-        Ok(self.node.call(|node, now| observe::extend_status(node.status(now), &node.agent, now))?)
+    async fn status(&self) -> Result<StatusView, QueryError> {
+        Ok(self.node.call(|node, now| {
+            let mut status = node.status(now);
+            observe::add_status_details(&mut status, &node.agent, now);
+            status
+        })?)
     }
 
     async fn minute_stats(&self) -> Result<MinuteList, QueryError> {
@@ -112,7 +115,7 @@ impl QuerySource for QueriedMember {
         Ok(self.node.call_agent(|agent, _| InstanceList::new(convert::instances(agent.engine())))?)
     }
 
-    async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
+    async fn incidents(&self) -> Result<IncidentList, QueryError> {
         Ok(self.node.call_agent(|agent, _| agent.incidents())?)
     }
 

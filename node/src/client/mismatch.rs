@@ -9,7 +9,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::{Request, Response, header};
-use rumormill_api::{Problem, ProblemExtension};
+use rumormill_api::Problem;
 
 /// Maximum size of a rejection in bytes.
 const REJECTION_BYTES_MAX: usize = 16 * 1024;
@@ -33,8 +33,7 @@ pub(super) async fn request_cluster_name(
     let request = request.body(Full::default()).ok()?;
     let response = sender.send_request(request).await.ok()?;
     let body = read_body(response).await?;
-    let extension: ProblemExtension = serde_json::from_slice(&body).ok()?;
-    extension.cluster
+    serde_json::from_slice::<Problem>(&body).ok()?.cluster
 }
 
 /// Returns the cause of a rejected cluster key, as the rest of a sentence that starts with the node's URL.
@@ -49,11 +48,10 @@ pub(super) fn describe_mismatch(own_cluster: Option<&str>, node_cluster: Option<
     }
 }
 
-/// Adds the node's cluster to the rejection of an unknown token. `body` is the JSON of `problem`.
-pub(super) fn with_cluster_name(mut problem: Problem, body: &[u8]) -> Problem {
-    if let Ok(extension) = serde_json::from_slice::<ProblemExtension>(body)
-        && extension.reason.as_deref() == Some("token-unknown")
-        && let Some(cluster) = extension.cluster
+/// Adds the node's cluster to the rejection of an unknown token.
+pub(super) fn with_cluster_name(mut problem: Problem) -> Problem {
+    if problem.reason.as_deref() == Some("token-unknown")
+        && let Some(cluster) = &problem.cluster
     {
         problem.detail =
             format!("the node is in the cluster '{}'; {}", cluster.escape_debug(), problem.detail);

@@ -4,11 +4,11 @@ use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
 use crate::runtime::logic::StoreDriver;
-use crate::runtime::status::extended_status;
+use crate::runtime::status::status;
 use rumormill_agent::Stopped;
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
 use rumormill_agent::write::{is_active_member, to_engine_duration};
-use rumormill_api::ExtendedStatus;
+use rumormill_api::StatusView;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
@@ -30,7 +30,7 @@ pub(crate) struct ShutdownGuard {
 /// The result of a client's request to leave.
 #[derive(Debug)]
 pub(crate) enum LeaveOutcome {
-    Left(Box<ExtendedStatus>),
+    Left(Box<StatusView>),
     Stayed { unreplicated_keys: u64 },
 }
 
@@ -198,8 +198,8 @@ impl NodeHandle {
     pub(crate) async fn leave_and_report(&self, is_forced: bool) -> Result<LeaveOutcome, Stopped> {
         let (sender, receiver) = oneshot::channel();
         let report = Box::new(move |driver: &mut StoreDriver| {
-            let mut status = extended_status(driver);
-            status.extension.unreplicated_keys = Some(driver.engine().unreplicated_keys());
+            let mut status = status(driver);
+            status.unreplicated_keys = Some(driver.engine().unreplicated_keys());
             // The caller may have been cancelled.
             let _ = sender.send(status);
         });

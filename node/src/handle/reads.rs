@@ -1,10 +1,10 @@
 //! Reads a node's status, trace and individual keys.
 
 use super::node_handle::NodeHandle;
-use crate::runtime::status::{extended_status, status};
+use crate::runtime::status::status;
 use rumormill_agent::convert::{Entry, to_entry_view};
 use rumormill_agent::{Stopped, convert};
-use rumormill_api::{EntryView, ExtendedStatus, StatusView};
+use rumormill_api::{EntryView, StatusView};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
 use serde::de::DeserializeOwned;
@@ -28,14 +28,6 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn status(&self) -> Result<StatusView, Stopped> {
         self.call_driver(|driver| status(driver)).await
-    }
-
-    /// Returns [`NodeHandle::status`] together with the fields that were added after version 0.1.1.
-    ///
-    /// # Errors
-    /// Fails if the node has stopped.
-    pub async fn extended_status(&self) -> Result<ExtendedStatus, Stopped> {
-        self.call_driver(|driver| extended_status(driver)).await
     }
 
     /// Returns the value of a key: for example a register's value or a counter's sum. Returns `None` if the

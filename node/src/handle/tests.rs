@@ -76,5 +76,5 @@ async fn leave_reports_its_status_after_an_immediate_shutdown() {
         _ = &mut leave => panic!("the report preceded the leave"),
     }
     let Ok(LeaveOutcome::Left(status)) = leave.await else { panic!("an empty node leaves") };
-    assert_eq!(status.base.status, rumormill_core::Status::Left);
+    assert_eq!(status.status, rumormill_core::Status::Left);
 }

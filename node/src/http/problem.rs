@@ -14,7 +14,7 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_api::{Extended, Problem, ProblemExtension, SyncView};
+use rumormill_api::{Problem, SyncView};
 use rumormill_core::store::{InvalidKey, InvalidValue, WriteError};
 use rumormill_core::{ConfigError, ForgetError, NodeId};
 use serde::de::value::MapAccessDeserializer;
@@ -28,7 +28,7 @@ pub(super) const BODY_BYTES_MAX: usize = 8 * rumormill_core::store::VALUE_BYTES_
 
 /// An error response.
 #[derive(Debug)]
-pub(crate) struct Failure(Problem, Box<ProblemExtension>);
+pub(crate) struct Failure(Box<Problem>);
 
 impl Failure {
     /// Returns the human-readable description.
@@ -38,21 +38,21 @@ impl Failure {
 
     /// Sets the stable identifier that distinguishes problems of the same type.
     pub(super) fn with_reason(mut self, reason: Option<&'static str>) -> Self {
-        self.1.reason = reason.map(Into::into);
+        self.0.reason = reason.map(Into::into);
         self
     }
 
     /// Adds the times that a refused rollback can use instead.
     pub(super) fn with_usable_rollback_times(mut self, usable: UsableTimes) -> Self {
-        self.1.earlier_us = usable.earlier_us;
-        self.1.later_us = usable.later_us;
+        self.0.earlier_us = usable.earlier_us;
+        self.0.later_us = usable.later_us;
         self
     }
 
     /// Adds the cluster name to a 401 response, because a client needs it to create a token.
     pub(super) fn with_cluster(mut self, cluster: Option<&str>) -> Self {
         let is_unauthorized = self.0.status == StatusCode::UNAUTHORIZED.as_u16();
-        self.1.cluster = if is_unauthorized { cluster.map(Into::into) } else { None };
+        self.0.cluster = if is_unauthorized { cluster.map(Into::into) } else { None };
         self
     }
 }
@@ -64,22 +64,18 @@ pub(crate) fn problem(
     title: &'static str,
     detail: impl Into<String>,
 ) -> Failure {
-    Failure(
-        Problem {
-            kind: format!("/problems/{kind}"),
-            title: title.to_owned(),
-            status: status.as_u16(),
-            detail: detail.into(),
-            current: None,
-        },
-        Box::default(),
-    )
+    Failure(Box::new(Problem::new(
+        format!("/problems/{kind}"),
+        title.to_owned(),
+        status.as_u16(),
+        detail.into(),
+    )))
 }
 
 /// Returns a 503 that reports the state of the first sync.
 pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
     let mut failure = problem(StatusCode::SERVICE_UNAVAILABLE, "not-ready", "Not ready", detail);
-    failure.1.sync = Some(sync);
+    failure.0.sync = Some(sync);
     failure
 }
 
@@ -126,7 +122,7 @@ pub(crate) fn no_such_service(name: &str) -> Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, Json(Extended::new(self.0, *self.1))).into_response();
+        let mut response = (status, Json(self.0)).into_response();
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         if status == StatusCode::SERVICE_UNAVAILABLE {
@@ -186,9 +182,10 @@ impl From<ChangeError> for Failure {
             ChangeError::Write(error) => error.into(),
             ChangeError::PreconditionFailed { current, .. } => {
                 let title = "Precondition failed";
-                let Failure(problem, extension) =
+                let mut failure =
                     problem(StatusCode::PRECONDITION_FAILED, "precondition-failed", title, detail);
-                Self(Problem { current, ..problem }, extension)
+                failure.0.current = current;
+                failure
             }
             ChangeError::Full { .. } | ChangeError::MemoryFull { .. } => {
                 problem(StatusCode::INSUFFICIENT_STORAGE, "full", "Store is full", detail)

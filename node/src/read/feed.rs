@@ -8,7 +8,8 @@ use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
 use crate::runtime::events::{WatchFrom, WatchStart};
 use futures_util::{Stream, StreamExt, stream};
-use rumormill_agent::convert::{ExtendedEntry, KeyEvent};
+use rumormill_agent::convert::Entry;
+use rumormill_api::exact::WatchEvent;
 use rumormill_core::NodeId;
 use std::sync::Arc;
 
@@ -73,7 +74,7 @@ impl WatchFeed {
     }
 
     /// Waits for the next page of events.
-    pub(crate) async fn next_page(&mut self) -> Result<Vec<KeyEvent>, ReadInterrupted> {
+    pub(crate) async fn next_page(&mut self) -> Result<Vec<WatchEvent>, ReadInterrupted> {
         self.memory_reservation = None;
         self.snapshot.take_if(|snapshot| snapshot.scan.is_done());
         if let Some(snapshot) = &mut self.snapshot {
@@ -99,7 +100,7 @@ impl WatchFeed {
     }
 
     /// Returns the events as a stream, which ends when a read fails.
-    pub(crate) fn into_stream(self) -> impl Stream<Item = KeyEvent> {
+    pub(crate) fn into_stream(self) -> impl Stream<Item = WatchEvent> {
         let pages = stream::unfold(self, async |mut feed: Self| {
             let page = feed.next_page().await.ok()?;
             Some((page, feed))
@@ -109,21 +110,20 @@ impl WatchFeed {
 }
 
 impl InitialScan {
-    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<KeyEvent>, ReadInterrupted> {
-        let to_event = |entry: ExtendedEntry| KeyEvent {
-            resume_id: None,
-            at_us: entry.base.stamp_us.unwrap_or_default(),
-            from_peer: entry.base.author.clone().filter(|author| author != own_id),
-            key: entry.base.key.clone(),
-            kind: entry.base.kind,
-            entry: Some(entry),
+    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<WatchEvent>, ReadInterrupted> {
+        let to_event = |entry: Entry| {
+            let mut event =
+                WatchEvent::new(entry.stamp_us.unwrap_or_default(), entry.key.clone(), entry.kind, None);
+            event.from = entry.author.clone().filter(|author| author != own_id);
+            event.entry = Some(entry);
+            event
         };
         let entries = self.scan.next_page().await?;
-        let mut events: Vec<KeyEvent> = entries.into_iter().map(to_event).collect();
+        let mut events: Vec<WatchEvent> = entries.into_iter().map(to_event).collect();
         if self.scan.is_done()
             && let Some(last) = events.last_mut()
         {
-            last.resume_id = Some(self.resume_event_id.clone());
+            last.id = Some(self.resume_event_id.clone());
         }
         Ok(events)
     }

@@ -3,7 +3,7 @@
 use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::convert;
-use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::convert::Entry;
 use rumormill_agent::reserved::{is_listed, is_watched};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
@@ -50,16 +50,6 @@ impl PageItem for Entry {
 
     fn bytes(&self) -> usize {
         self.key.len() + self.value.0.get().len()
-    }
-}
-
-impl PageItem for ExtendedEntry {
-    fn read(engine: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
-        convert::extended_entry(engine, convert::entry_from_reading(key, &reading))
-    }
-
-    fn bytes(&self) -> usize {
-        self.base.bytes()
     }
 }
 

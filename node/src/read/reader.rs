@@ -7,11 +7,11 @@ use crate::observability::subscription::{SubscriberKind, Subscription};
 use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
 use crate::runtime::events::{WatchFrom, WatchStart};
 use crate::runtime::logic::StoreDriver;
-use crate::runtime::status::extended_status;
+use crate::runtime::status::status;
 use crate::trust::{Credential, Invalidated, Scope};
 use rumormill_agent::chunks::ChunkAccess;
-use rumormill_agent::convert::KeyEvent;
-use rumormill_api::{ExtendedStatus, MinuteList};
+use rumormill_api::exact::WatchEvent;
+use rumormill_api::{MinuteList, StatusView};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
 use std::sync::Arc;
@@ -122,7 +122,7 @@ impl ScopedReader {
     pub(crate) async fn page_of_changes(
         &self,
         subscription: &Arc<Subscription>,
-    ) -> Result<Page<KeyEvent>, ReadInterrupted> {
+    ) -> Result<Page<WatchEvent>, ReadInterrupted> {
         subscription.changes().begin_batch();
         let shared = subscription.clone();
         let read = self.read_page(move |driver| {
@@ -176,8 +176,8 @@ impl ScopedReader {
         Ok(page)
     }
 
-    pub(crate) async fn status(&self) -> Result<ExtendedStatus, ReadInterrupted> {
-        self.read_redacted(|driver| extended_status(driver)).await
+    pub(crate) async fn status(&self) -> Result<StatusView, ReadInterrupted> {
+        self.read_redacted(|driver| status(driver)).await
     }
 
     pub(crate) async fn minute_stats(&self) -> Result<MinuteList, ReadInterrupted> {

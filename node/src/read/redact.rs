@@ -2,9 +2,7 @@
 
 use crate::trust::Scope;
 use rumormill_api::sample::Sample;
-use rumormill_api::{
-    ExtendedIncidentList, ExtendedStatus, FactList, MinuteList, StatusView, SyncView, exact,
-};
+use rumormill_api::{FactList, IncidentList, MinuteList, StatusView, SyncView, exact};
 use rumormill_core::store::Fact;
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 
@@ -30,25 +28,20 @@ pub(crate) fn hide_sync_details(sync: &mut SyncView) {
 }
 
 impl Redact for StatusView {
-    fn redact(&mut self, _: &Scope) {
+    fn redact(&mut self, scope: &Scope) {
         // Counting the keys in the scope would take time proportional to their number.
         self.store.keys = 0;
         self.store.bytes = 0;
         self.store.repair = None;
-    }
-}
-
-impl Redact for ExtendedStatus {
-    fn redact(&mut self, scope: &Scope) {
-        self.base.redact(scope);
-        self.extension.capacity = None;
-        if let Some(uplink) = &mut self.extension.uplink {
+        self.capacity = None;
+        if let Some(uplink) = &mut self.uplink {
             uplink.grant = None;
         }
-        if let Some(sync) = &mut self.extension.sync {
+        // The brief status of an observer has neither field.
+        if let Some(sync) = &mut self.sync {
             hide_sync_details(sync);
+            self.scope = Some(scope.prefixes().to_vec());
         }
-        self.extension.scope = Some(scope.prefixes().to_vec());
     }
 }
 
@@ -58,7 +51,7 @@ impl Redact for Vec<exact::EntryView> {
     }
 }
 
-impl Redact for ExtendedIncidentList {
+impl Redact for IncidentList {
     fn redact(&mut self, scope: &Scope) {
         self.deployments.retain(|incident| scope.contains(&incident.key));
         // An outage also names the leaves of other keys.
@@ -115,8 +108,12 @@ mod tests {
 
     #[test]
     fn minutes_omit_the_size_of_the_store_for_a_limited_scope() {
-        let activity = MinuteView { writes: 3, ..MinuteView::default() };
-        let minutes = MinuteList { minutes: vec![MinuteView { keys: 2, store_bytes: 9, ..activity }] };
+        let mut activity = MinuteView::default();
+        activity.writes = 3;
+        let mut minute = activity;
+        minute.keys = 2;
+        minute.store_bytes = 9;
+        let minutes = MinuteList { minutes: vec![minute] };
         let limited = Claims::new(Role::Read).scoped(["app/"]).expect("a valid scope").scope;
         assert_eq!(minutes.clone().within(&Scope::ALL), minutes);
         assert_eq!(minutes.within(&limited).minutes, [activity]);

@@ -123,6 +123,9 @@ impl CommitHandle {
 
     pub(crate) fn view(&self) -> DiskView {
         let progress = self.progress.borrow();
-        DiskView { commits: progress.commit_count, refused: progress.write_error.clone() }
+        let mut view = DiskView::default();
+        view.commits = progress.commit_count;
+        view.refused = progress.write_error.clone();
+        view
     }
 }

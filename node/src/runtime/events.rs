@@ -10,10 +10,10 @@ use crate::observability::subscription::{
 };
 use crate::observability::timings::LatencyHistograms;
 use rumormill_agent::convert;
-use rumormill_agent::convert::KeyEvent;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
 use rumormill_agent::reserved::is_listed;
 use rumormill_api::Catalog;
+use rumormill_api::exact::WatchEvent;
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::store::RATE_PREFIX;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};
@@ -154,16 +154,13 @@ impl EventHub {
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
-    pub(crate) fn to_watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> KeyEvent {
+    pub(crate) fn to_watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> WatchEvent {
         let entry = convert::entry_of_kind(engine, &change.key, change.kind);
-        KeyEvent {
-            resume_id: Some(self.event_id(change.sequence)),
-            at_us: change.at.as_micros(),
-            from_peer: change.from_peer.clone(),
-            key: change.key.as_str().to_owned(),
-            kind: change.kind,
-            entry: entry.map(|entry| convert::extended_entry(engine, entry)),
-        }
+        let mut event =
+            WatchEvent::new(change.at.as_micros(), change.key.as_str().to_owned(), change.kind, entry);
+        event.id = Some(self.event_id(change.sequence));
+        event.from = change.from_peer.clone();
+        event
     }
 
     /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been

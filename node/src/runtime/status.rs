@@ -4,19 +4,20 @@ use super::disk::CommitHandle;
 use super::logic::StoreDriver;
 use crate::clock::unix_at;
 use rumormill_agent::observe;
-use rumormill_api::{ExtendedStatus, StatusView};
+use rumormill_api::StatusView;
 
-/// Returns the node's status, including the fields that were added after 0.1.1.
-pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
-    let mut status = observe::extend_status(status(driver), &driver.logic.agent, driver.now());
-    status.extension.dial_errors = driver.dial_errors.views(driver.engine(), driver.now());
-    status.extension.clock_ahead_ms = driver.clock_ahead_of_peers_s().map(|seconds| (seconds * 1e3) as i64);
-    status.extension.disk_stalled = driver.logic.disk.as_ref().is_some_and(CommitHandle::is_stalled);
+/// Returns the node's complete status.
+pub(crate) fn status(driver: &StoreDriver) -> StatusView {
+    let mut status = brief_status(driver);
+    observe::add_status_details(&mut status, &driver.logic.agent, driver.now());
+    status.dial_errors = driver.dial_errors.views(driver.engine(), driver.now());
+    status.clock_ahead_ms = driver.clock_ahead_of_peers_s().map(|seconds| (seconds * 1e3) as i64);
+    status.disk_stalled = driver.logic.disk.as_ref().is_some_and(CommitHandle::is_stalled);
     status
 }
 
-/// Returns the node's status.
-pub(crate) fn status(driver: &StoreDriver) -> StatusView {
+/// Returns the part of the status that each update for an observer has.
+pub(crate) fn brief_status(driver: &StoreDriver) -> StatusView {
     let uptime_ms = u64::try_from(driver.clock.uptime().as_millis()).unwrap_or(u64::MAX);
     let mut status = observe::status(driver.engine(), driver.logic.protection, uptime_ms, driver.now());
     status.pid = std::process::id();

@@ -72,7 +72,8 @@ async fn full_store_accepts_renewals_over_http_and_the_dashboard_socket() {
         let request = json!({ "id": 1, "command": { "set": { "key": key, "value": "5678" } } });
         socket.text(&request.to_string()).await;
         let reply = loop {
-            let message = serde_json::from_value(socket.json().await).expect("a server message");
+            let message: ServerMessage =
+                serde_json::from_value(socket.json().await).expect("a server message");
             if let ServerMessage::Answer { reply, .. } = message {
                 break reply;
             }

@@ -244,8 +244,9 @@ async fn api_returns_labels_in_order() {
     assert_eq!((&list["services"][0]["labels"], &list["services"][1]["id"]), (&labels, &json!("shop")));
 
     let mut observer = Client::connect(&node, "/observe", OBSERVE_SUBPROTOCOL).await;
-    let command = rumormill_api::Command::Query { at: node.id().clone(), query: PeerQuery::Services };
-    observer.text(&json!(rumormill_api::Request { id: 1, command }).to_string()).await;
+    let command: rumormill_api::Command =
+        rumormill_api::Command::Query { at: node.id().clone(), query: PeerQuery::Services };
+    observer.text(&json!(rumormill_api::Request::new(1, command)).to_string()).await;
     let reply = observer
         .json_where(|message| message.to_string().contains("\"services\"").then(|| message.to_string()));
     assert_eq!(reply.await.matches("\"name\":\"shop\"").count(), 2);

@@ -41,7 +41,7 @@ impl Observer {
     }
 
     async fn request(&mut self, id: u64, command: Command) -> Reply {
-        let request = serde_json::to_string(&Request { id, command }).expect("encodes");
+        let request = serde_json::to_string(&Request::new(id, command)).expect("encodes");
         self.0.text(&request).await;
         self.reply_to(id).await
     }

@@ -1,5 +1,5 @@
 use crate::support::{LIMIT, check_problem, cluster, node, request, simulated};
-use rumormill_api::{MemberView, OwnerList};
+use rumormill_api::OwnerList;
 use rumormill_core::{NodeId, Status};
 use rumormill_node::client::Client;
 use rumormill_node::owners::owners;
@@ -10,7 +10,11 @@ use tokio::time::timeout;
 async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
     let own =
         node("model").start().await.expect("start").members().await.expect("the node is running").remove(0);
-    let member = |name| MemberView { id: NodeId::new(name).expect("a name"), ..own.clone() };
+    let member = |name| {
+        let mut view = own.clone();
+        view.id = NodeId::new(name).expect("a name");
+        view
+    };
     let before = ["a", "b", "c", "d", "e"].map(member);
     assert_eq!(
         json!(owners("cron", 9, &before)),

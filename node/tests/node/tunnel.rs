@@ -68,7 +68,7 @@ async fn status_names_the_error_of_each_seed_and_the_version_of_each_site() {
     let foreign = node("foreign").keys(Keys::from(Key::random())).start().await.expect("the node starts");
     let site = node("site").outbound_only(true).keys(hub.keys.clone());
     let site = site.join(hub.node.url()).join(foreign.url()).start().await.expect("the node starts");
-    let status = async |node: &NodeHandle| node.extended_status().await.expect("a status").extension;
+    let status = async |node: &NodeHandle| node.status().await.expect("a status");
     let failed = until("the error", async || status(&site).await.dial_errors.pop()).await;
     assert_eq!(failed.address, foreign.address().as_str());
     assert!(failed.error.contains("no key matched"), "{failed:?}");

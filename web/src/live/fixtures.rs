@@ -3,11 +3,11 @@
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
-use rumormill_api::{InstanceView, MemberView, Protection, ReportView, StatusView, StoreView, Totals};
+use rumormill_api::{InstanceView, MemberView, ReportView, StatusView};
 use rumormill_core::store::{ChangeCause, Fact, FactRecord, Key};
 use rumormill_core::{
     Event, Generation, Health, Incarnation, Instant, Kind, Member, NodeId, Service, Status, TraceEvent,
-    TraceRecord, Tuning, Writer,
+    TraceRecord, Writer,
 };
 use std::collections::BTreeMap;
 
@@ -15,27 +15,26 @@ pub(super) fn id(name: &str) -> NodeId {
     NodeId::new(name).expect("a valid name")
 }
 
+/// Returns `value` after `change` has modified it.
+pub(super) fn changed<T>(mut value: T, change: impl FnOnce(&mut T)) -> T {
+    change(&mut value);
+    value
+}
+
 pub(super) fn status(node: &str, version: u64) -> StatusView {
-    StatusView {
-        node: id(node),
-        cluster: "test".to_owned(),
-        generation: Generation(7),
-        incarnation: Incarnation(7),
-        status: Status::Alive,
-        address: Some(format!("ws://{node}:7700/gossip")),
-        version: "0.1.0".to_owned(),
-        pid: 1,
-        protection: Protection::Key,
-        keys: Vec::new(),
-        certificate_expires_us: None,
-        uptime_ms: 1,
-        at_us: 1,
-        members: BTreeMap::from([(Status::Alive, 3)]),
-        tuning: Tuning::default(),
-        store: StoreView { keys: 1, version, hash: hash(version), ..StoreView::default() },
-        disk: None,
-        totals: Totals::default(),
-    }
+    let mut view = StatusView::new(id(node), "test".to_owned(), Generation(7));
+    view.incarnation = Incarnation(7);
+    view.status = Status::Alive;
+    view.address = Some(format!("ws://{node}:7700/gossip"));
+    view.version = "0.1.0".to_owned();
+    view.pid = 1;
+    view.uptime_ms = 1;
+    view.at_us = 1;
+    view.members = BTreeMap::from([(Status::Alive, 3)]);
+    view.store.keys = 1;
+    view.store.version = version;
+    view.store.hash = hash(version);
+    view
 }
 
 pub(super) fn hash(version: u64) -> String {
@@ -43,50 +42,36 @@ pub(super) fn hash(version: u64) -> String {
 }
 
 pub(super) fn member(name: &str, status: Status) -> MemberView {
-    MemberView {
-        id: id(name),
-        status,
-        generation: Generation(3),
-        incarnation: Incarnation(3),
-        tags: Default::default(),
-        address: Some(format!("ws://{name}:7700/gossip")),
-        is_self: false,
-        linked: true,
-        unanswered_ms: None,
-        report: None,
-    }
+    let mut view = MemberView::new(id(name), status, Generation(3), Incarnation(3));
+    view.address = Some(format!("ws://{name}:7700/gossip"));
+    view.linked = true;
+    view
 }
 
 pub(super) fn reported(name: &str, version: u64, at_us: u64) -> MemberView {
-    let report = ReportView {
-        at_us,
-        version,
-        store: hash(version),
-        in_sync: false,
-        active: 3,
-        known: 4,
-        sent_messages: 0,
-        sent_bytes: 0,
-        throttled: 0,
-        tokens: None,
-    };
-    MemberView { report: Some(report), ..member(name, Status::Alive) }
+    let mut report = ReportView::default();
+    report.at_us = at_us;
+    report.version = version;
+    report.store = hash(version);
+    report.active = 3;
+    report.known = 4;
+    let mut view = member(name, Status::Alive);
+    view.report = Some(report);
+    view
 }
 
 pub(super) fn own(name: &str) -> MemberView {
-    MemberView { is_self: true, linked: false, ..member(name, Status::Alive) }
+    let mut view = member(name, Status::Alive);
+    view.is_self = true;
+    view.linked = false;
+    view
 }
 
 pub(super) fn entry(key: &str, value: i64) -> EntryView {
-    EntryView {
-        key: key.to_owned(),
-        kind: Kind::Register,
-        value: serde_json::Value::from(value).into(),
-        author: Some(id("a")),
-        stamp_us: Some(1),
-        expires_us: None,
-        version: String::new(),
-    }
+    let mut view = EntryView::new(key.to_owned(), Kind::Register, serde_json::Value::from(value).into());
+    view.author = Some(id("a"));
+    view.stamp_us = Some(1);
+    view
 }
 
 pub(super) fn snapshot(at_us: u64, status: StatusView, members: Vec<MemberView>) -> ServerMessage {

@@ -16,7 +16,7 @@ use crate::browser::time::{date_ms, now_ms, random_u32};
 use crate::format::listed;
 use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_api::demo::ServerEvent;
-use rumormill_api::exact::{Command, Request, ServerMessage, TimedRequest};
+use rumormill_api::exact::{Command, Request, ServerMessage};
 use rumormill_core::NodeId;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -391,9 +391,10 @@ async fn probe(address: &NodeAddress, credential: Option<String>) -> Probe {
     }
 }
 
-fn encode(Request { id, command }: Request, ttl_ms: Option<u64>, deadline_us: Option<u64>) -> String {
-    serde_json::to_string(&TimedRequest { id, command, ttl_ms, deadline_us })
-        .expect("a request is serialisable")
+fn encode(mut request: Request, ttl_ms: Option<u64>, deadline_us: Option<u64>) -> String {
+    request.ttl_ms = ttl_ms;
+    request.deadline_us = deadline_us;
+    serde_json::to_string(&request).expect("a request is serialisable")
 }
 
 /// Returns the time on the browser's monotonic clock, in whole milliseconds.

@@ -12,7 +12,7 @@ use crate::misconfiguration::{Misconfiguration, check_members};
 use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
-use rumormill_api::ExtendedIncidentList;
+use rumormill_api::IncidentList;
 use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
@@ -61,7 +61,7 @@ impl Agent {
     }
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
-    pub fn incidents(&mut self) -> ExtendedIncidentList {
+    pub fn incidents(&mut self) -> IncidentList {
         let mut list = self.incidents.report(&self.engine);
         list.deployments = self.deployment_incidents();
         list

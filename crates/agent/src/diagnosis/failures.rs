@@ -1,7 +1,7 @@
 //! Relates the failures of one service to the times of rollouts and changes.
 
 use crate::history::timeline::ChangeSummary;
-use rumormill_api::{ExtendedIncident, IncidentView, NOT_CHECKED};
+use rumormill_api::{IncidentView, NOT_CHECKED};
 use rumormill_core::{NodeId, service_name};
 use rumormill_rollout::{Cause, Stage, Status};
 
@@ -24,19 +24,17 @@ struct Failure<'a> {
 }
 
 impl<'a> Failures<'a> {
-    pub(super) fn new(service: &str, incidents: &'a [ExtendedIncident]) -> Self {
+    pub(super) fn new(service: &str, incidents: &'a [IncidentView]) -> Self {
         let mut failures = Vec::new();
-        for ExtendedIncident { base: incident, extension, .. } in incidents {
+        for incident in incidents {
             // A failure that has ended within one round has only the ID of its instance.
-            let Some(name) = extension.service_name.as_ref().or(incident.service.as_ref()) else { continue };
-            if !service_name::is_same(name, service)
-                || extension.maintenance
-                || incident.reason == NOT_CHECKED
+            let Some(name) = incident.service_name.as_ref().or(incident.service.as_ref()) else { continue };
+            if !service_name::is_same(name, service) || incident.maintenance || incident.reason == NOT_CHECKED
             {
                 continue;
             }
-            let others = incidents.iter().map(|other| &other.base);
-            let absences = others.filter(|other| other.node == incident.node && other.service.is_none());
+            let absences =
+                incidents.iter().filter(|other| other.node == incident.node && other.service.is_none());
             let node_returned_at_us = absences.filter_map(|absence| absence.until_us).max().unwrap_or(0);
             failures.push(Failure { incident, node_returned_at_us });
         }

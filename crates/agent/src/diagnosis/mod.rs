@@ -16,7 +16,7 @@ use crate::rollouts::consumed::ConsumedKeys;
 use crate::rollouts::view;
 use failures::Failures;
 use machines::{Exposure, describe_edits};
-use rumormill_api::ExtendedIncident;
+use rumormill_api::IncidentView;
 use rumormill_api::history::{Candidate, Diagnosis, VersionState};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Engine, Instant, Store, service_name};
@@ -43,7 +43,7 @@ struct RelatedChange<'a> {
 
 pub(crate) fn diagnose(
     service: &str,
-    incidents: &[ExtendedIncident],
+    incidents: &[IncidentView],
     history: Option<&HistoryState>,
     engine: &Engine<Store>,
     fleet: &Fleet,

@@ -9,7 +9,7 @@ mod outages;
 
 use rumormill_api::held::HeldView;
 use rumormill_api::incidents::{KEPT_MAX, NodeMaintenance};
-use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
+use rumormill_api::{IncidentList, IncidentView};
 use rumormill_core::{
     CheckResult, Duration, Engine, Event, Generation, Health, Instance, Instant, Member, Members, NodeId,
     Service, Status, Store,
@@ -92,7 +92,7 @@ struct FailedLink {
 /// The incidents that this node has observed, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
-    retained: Vec<ExtendedIncident>,
+    retained: Vec<IncidentView>,
     /// The latest generation of each healthy member.
     healthy_generations: BTreeMap<NodeId, MemberGeneration>,
     /// The services whose health is known. An incident of any other service may have begun before this node
@@ -138,11 +138,8 @@ impl Incidents {
                 }
                 // A change from down, left or purged to left is an operator's `forget`, which closes the
                 // incident without opening another.
-                let latest = self
-                    .retained
-                    .iter()
-                    .map(|incident| &incident.base)
-                    .rfind(|incident| incident.node == *id && incident.service.is_none());
+                let latest =
+                    self.retained.iter().rfind(|incident| incident.node == *id && incident.service.is_none());
                 let was_purged = was.is_none()
                     && latest.is_some_and(|incident| {
                         incident.then.as_deref().is_none_or(|outcome| outcome == REMOVED)
@@ -198,7 +195,7 @@ impl Incidents {
                     if let Some(index) = self.open_incident_index(IncidentSubject::service(node, name)) {
                         self.unclassified_change_at = Some(now);
                         // A later reason may belong to a new incident, as `classify_service_incidents` decides.
-                        if self.retained[index].extension.service_name.is_none() {
+                        if self.retained[index].service_name.is_none() {
                             self.set_reason(IncidentSubject::service(node, name), reason);
                         }
                     }
@@ -227,7 +224,7 @@ impl Incidents {
             Event::LinkUp { peer, .. } => self.failed_links.retain(|link| link.peer != *peer),
             Event::Round { .. } => {
                 // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
-                for open in self.retained.iter_mut().map(|incident| &mut incident.base).filter(|incident| {
+                for open in self.retained.iter_mut().filter(|incident| {
                     incident.until_us.is_none() && incident.service.as_deref() != Some(HELD_SUBJECT)
                 }) {
                     let then = if open.service.as_deref() == Some(MERGE_SUBJECT) {
@@ -334,7 +331,7 @@ impl Incidents {
             );
             reasons.insert(own, reason);
         }
-        for incident in self.retained.iter_mut().map(|incident| &mut incident.base) {
+        for incident in self.retained.iter_mut() {
             let is_open_hold =
                 incident.until_us.is_none() && incident.service.as_deref() == Some(HELD_SUBJECT);
             if is_open_hold && !reasons.contains_key(&incident.node) {
@@ -372,25 +369,26 @@ impl Incidents {
             }
             let subject = IncidentSubject::service(&member.id, &instance.id);
             let Some(mut index) = self.open_incident_index(subject) else { continue };
-            let Extended { base, extension, .. } = &mut self.retained[index];
-            if extension.service_name.is_some() && extension.maintenance != is_maintenance {
-                let state = base.state.clone();
-                base.until_us = Some(changed.as_micros());
-                base.then = Some(if is_maintenance { "maintenance".to_owned() } else { state.clone() });
+            let incident = &mut self.retained[index];
+            if incident.service_name.is_some() && incident.maintenance != is_maintenance {
+                let state = incident.state.clone();
+                incident.until_us = Some(changed.as_micros());
+                incident.then = Some(if is_maintenance { "maintenance".to_owned() } else { state.clone() });
                 self.open_incident(subject, &state, &MemberGeneration::of(Some(member)), changed);
                 index = self.retained.len() - 1;
             }
-            let Extended { base, extension, .. } = &mut self.retained[index];
-            base.reason = instance.held_down(member.status).unwrap_or(&instance.service.reason).to_owned();
-            extension.service_name = Some(instance.service.name.clone());
-            extension.maintenance = is_maintenance;
+            let incident = &mut self.retained[index];
+            incident.reason =
+                instance.held_down(member.status).unwrap_or(&instance.service.reason).to_owned();
+            incident.service_name = Some(instance.service.name.clone());
+            incident.maintenance = is_maintenance;
         }
     }
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
-    pub(crate) fn report(&mut self, engine: &Engine<Store>) -> ExtendedIncidentList {
+    pub(crate) fn report(&mut self, engine: &Engine<Store>) -> IncidentList {
         self.refresh(engine);
-        let mut list = ExtendedIncidentList::default();
+        let mut list = IncidentList::default();
         list.incidents.clone_from(&self.retained);
         for member in engine.members().iter() {
             let checks = engine.node_checks(member);
@@ -402,14 +400,14 @@ impl Incidents {
     }
 
     fn open_incident_index(&self, IncidentSubject { node, service }: IncidentSubject<'_>) -> Option<usize> {
-        self.retained.iter().rposition(|Extended { base, .. }| {
-            base.until_us.is_none() && base.node == *node && base.service.as_deref() == service
+        self.retained.iter().rposition(|incident| {
+            incident.until_us.is_none() && incident.node == *node && incident.service.as_deref() == service
         })
     }
 
     fn find_open(&mut self, subject: IncidentSubject<'_>) -> Option<&mut IncidentView> {
         let index = self.open_incident_index(subject)?;
-        Some(&mut self.retained[index].base)
+        Some(&mut self.retained[index])
     }
 
     fn mark_began_earlier(&mut self, subject: IncidentSubject<'_>) {
@@ -463,26 +461,15 @@ impl Incidents {
         now: Instant,
     ) {
         if self.retained.len() == KEPT_MAX {
-            self.retained.remove(
-                self.retained.iter().position(|incident| incident.base.until_us.is_some()).unwrap_or(0),
-            );
+            self.retained
+                .remove(self.retained.iter().position(|incident| incident.until_us.is_some()).unwrap_or(0));
         }
-        let mut extension = IncidentExtension::default();
+        let mut incident = IncidentView::new(node.clone(), run.generation, state.to_owned(), now.as_micros());
+        incident.service = service.map(str::to_owned);
         if service.is_none() {
-            extension.affected = run.services.iter().map(|service| service.name.clone()).collect();
+            incident.affected = run.services.iter().map(|service| service.name.clone()).collect();
         }
-        let view = IncidentView {
-            node: node.clone(),
-            generation: run.generation,
-            service: service.map(str::to_owned),
-            state: state.to_owned(),
-            reason: String::new(),
-            since_us: now.as_micros(),
-            began_earlier: false,
-            until_us: None,
-            then: None,
-        };
-        self.retained.push(Extended::new(view, extension));
+        self.retained.push(incident);
     }
 }
 

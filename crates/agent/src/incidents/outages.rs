@@ -1,23 +1,21 @@
 //! Records in the open incidents which services have no usable instance. After the recovery, the records alone could not
 //! show that, because they do not count the healthy instances.
 
-use rumormill_api::ExtendedIncident;
+use rumormill_api::IncidentView;
 use rumormill_core::{Engine, Health, Store, service_name};
 use std::collections::BTreeSet;
 
 /// Adds the services that are down now to the open incidents that affect them.
-pub(super) fn record(incidents: &mut [ExtendedIncident], engine: &Engine<Store>) {
-    let is_failure =
-        |incident: &ExtendedIncident| incident.base.until_us.is_none() && !incident.extension.maintenance;
+pub(super) fn record(incidents: &mut [IncidentView], engine: &Engine<Store>) {
+    let is_failure = |incident: &IncidentView| incident.until_us.is_none() && !incident.maintenance;
     if !incidents.iter().any(is_failure) {
         return;
     }
     let down = down_services(engine);
     for incident in incidents.iter_mut().filter(|incident| is_failure(incident)) {
-        let extension = &mut incident.extension;
-        for name in extension.affected.iter().chain(&extension.service_name) {
-            if down.contains(&service_name::normalize(name)) && !extension.down_services.contains(name) {
-                extension.down_services.push(name.clone());
+        for name in incident.affected.iter().chain(&incident.service_name) {
+            if down.contains(&service_name::normalize(name)) && !incident.down_services.contains(name) {
+                incident.down_services.push(name.clone());
             }
         }
     }

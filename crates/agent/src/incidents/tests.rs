@@ -20,7 +20,7 @@ fn browser_client_has_no_incidents() {
 }
 
 fn views(incidents: &Incidents) -> Vec<IncidentView> {
-    incidents.retained.clone().into_iter().map(|incident| incident.base).collect()
+    incidents.retained.clone()
 }
 
 /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
@@ -124,8 +124,7 @@ fn member_incident_names_the_services_of_the_generation_that_failed() {
     update(2, Status::Alive, "mail", true);
     update(2, Status::Down, "mail", true);
     update(3, Status::Alive, "search", true);
-    let affected: Vec<_> =
-        incidents.retained.clone().into_iter().map(|incident| incident.extension.affected).collect();
+    let affected: Vec<_> = incidents.retained.clone().into_iter().map(|incident| incident.affected).collect();
     assert_eq!(affected, [["shop"], ["mail"]]);
 }
 
@@ -259,9 +258,6 @@ fn maintenance_of_a_failing_instance_is_a_separate_incident() {
         incidents.on_event(&event, &members, Instant::ZERO);
         incidents.classify_service_incidents([(&member, Arc::new(instance))].into_iter());
     }
-    let kept = incidents
-        .retained
-        .iter()
-        .map(|incident| (incident.base.reason.as_str(), incident.extension.maintenance));
+    let kept = incidents.retained.iter().map(|incident| (incident.reason.as_str(), incident.maintenance));
     assert_eq!(kept.collect::<Vec<_>>(), [("HTTP 503", false), ("upgrade", true), ("refused", false)]);
 }

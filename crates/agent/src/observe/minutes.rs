@@ -71,18 +71,18 @@ impl MinuteStats {
         if self.completed.len() == KEPT_MAX {
             self.completed.pop_front();
         }
-        self.completed.push_back(MinuteView {
-            until_us: engine.state().unix(now).as_micros(),
-            writes: counts.writes.saturating_sub(before.writes),
-            sent_bytes: counts.sent_bytes - before.sent_bytes,
-            received_bytes: counts.received_bytes - before.received_bytes,
-            throttled: counts.throttled - before.throttled,
-            probes_failed: counts.probes_failed - before.probes_failed,
-            links_broken: counts.links_broken - before.links_broken,
-            members_active: engine.members().active_count(),
-            keys: engine.state().len() as u64,
-            store_bytes: engine.state().bytes() as u64,
-        });
+        let mut minute = MinuteView::default();
+        minute.until_us = engine.state().unix(now).as_micros();
+        minute.writes = counts.writes.saturating_sub(before.writes);
+        minute.sent_bytes = counts.sent_bytes - before.sent_bytes;
+        minute.received_bytes = counts.received_bytes - before.received_bytes;
+        minute.throttled = counts.throttled - before.throttled;
+        minute.probes_failed = counts.probes_failed - before.probes_failed;
+        minute.links_broken = counts.links_broken - before.links_broken;
+        minute.members_active = engine.members().active_count();
+        minute.keys = engine.state().len() as u64;
+        minute.store_bytes = engine.state().bytes() as u64;
+        self.completed.push_back(minute);
         self.previous_counts = counts;
         self.current_minute_ends_at = now + MINUTE;
     }

@@ -5,8 +5,7 @@ use super::source::{ClockOffsetEstimate, QueryError, QuerySource};
 use super::trace::is_message_or_round;
 use rumormill_api::exact::{self, Json, Reply};
 use rumormill_api::{
-    ArrivalRequest, ArrivalView, Extended, ExtendedStatus, FactList, MemberView, PastView, PeerQuery,
-    QUERY_RECORDS_MAX,
+    ArrivalRequest, ArrivalView, MemberView, PastView, PeerQuery, QUERY_RECORDS_MAX, StatusView,
 };
 use rumormill_core::store::{Fact, Key};
 use rumormill_core::{Event, Kind, TraceEvent, TraceRecord, Writer};
@@ -14,19 +13,11 @@ use serde::Serialize;
 use serde_json::value::to_raw_value;
 use std::collections::BTreeMap;
 
-/// The reply to [`PeerQuery::Members`]. Nodes before 0.2.0 send only the members.
+/// The reply to [`PeerQuery::Members`].
 #[derive(Serialize)]
 struct MembersReply {
     members: Vec<MemberView>,
-    status: ExtendedStatus,
-}
-
-/// The field that the replies to [`PeerQuery::Past`] and [`PeerQuery::Recent`] have in addition to a
-/// [`PastView`].
-#[derive(Serialize)]
-struct PastExtension {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    facts: Option<FactList>,
+    status: StatusView,
 }
 
 pub fn to_reply(result: Result<Json, QueryError>) -> Reply {
@@ -87,8 +78,12 @@ pub async fn evaluate(
             let facts = source
                 .replication_facts(FactFilter { after_us: Some(after_us), ..FactFilter::default() })
                 .await?;
-            let view = PastView { members: Vec::new(), records, ahead_us, within_us };
-            to_json(&Extended::new(view, PastExtension { facts }))
+            let mut view = PastView::default();
+            view.records = records;
+            view.ahead_us = ahead_us;
+            view.within_us = within_us;
+            view.facts = facts;
+            to_json(&view)
         }
         PeerQuery::Past => {
             let ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us } =
@@ -97,8 +92,13 @@ pub async fn evaluate(
             turn.await;
             let records = source.trace(None).await?;
             let facts = source.replication_facts(FactFilter::default()).await?;
-            let view = PastView { members, records, ahead_us, within_us };
-            to_json(&Extended::new(view, PastExtension { facts }))
+            let mut view = PastView::default();
+            view.members = members;
+            view.records = records;
+            view.ahead_us = ahead_us;
+            view.within_us = within_us;
+            view.facts = facts;
+            to_json(&view)
         }
         PeerQuery::Arrival { key, after_us } => {
             let clock = source.clock_offset().await?;

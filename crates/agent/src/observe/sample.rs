@@ -15,7 +15,7 @@ use rumormill_core::{Event, TraceEvent, TraceRecord};
 /// # Errors
 /// Fails if the key is invalid, or the member does not respond.
 pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> Result<Sample, QueryError> {
-    let status = source.status().await?.base;
+    let status = source.status().await?;
     let mut sample = Sample {
         strategy: status.tuning.strategy,
         limiter: status.tuning.limiter,

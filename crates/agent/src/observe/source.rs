@@ -3,9 +3,7 @@
 use super::facts::FactFilter;
 use crate::convert::Entry;
 use crate::error::Stopped;
-use rumormill_api::{
-    ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberView, MinuteList, SeenView,
-};
+use rumormill_api::{FactList, IncidentList, InstanceList, MemberView, MinuteList, SeenView, StatusView};
 use rumormill_core::store::Key;
 use rumormill_core::{Address, Engine, NodeId, Store, TraceRecord, Writer};
 use serde_json::{Map, Value};
@@ -29,7 +27,7 @@ pub trait QuerySource: Sync {
     /// Returns the name of the tag with which the observed node assigns zones.
     fn zone_tag(&self) -> &str;
 
-    fn status(&self) -> impl Future<Output = Result<ExtendedStatus, QueryError>> + Send;
+    fn status(&self) -> impl Future<Output = Result<StatusView, QueryError>> + Send;
 
     fn minute_stats(&self) -> impl Future<Output = Result<MinuteList, QueryError>> + Send;
 
@@ -51,7 +49,7 @@ pub trait QuerySource: Sync {
 
     fn services(&self) -> impl Future<Output = Result<InstanceList, QueryError>> + Send;
 
-    fn incidents(&self) -> impl Future<Output = Result<ExtendedIncidentList, QueryError>> + Send;
+    fn incidents(&self) -> impl Future<Output = Result<IncidentList, QueryError>> + Send;
 
     fn config(&self) -> impl Future<Output = Result<Map<String, Value>, QueryError>> + Send;
 

@@ -2,7 +2,7 @@
 
 use crate::incidents::DeploymentIncident;
 use crate::incidents::NodeMaintenance;
-use crate::{ExtendedIncident, IncidentExtension, IncidentView, InstanceView, MemberView};
+use crate::{IncidentView, InstanceView, MemberView};
 use rumormill_core::NodeId;
 use rumormill_core::sort::sort;
 
@@ -42,18 +42,16 @@ pub struct Input<'a> {
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq)]
 pub struct Record {
-    /// The fields that all versions report.
+    /// The incident.
     pub view: IncidentView,
-    /// The fields that older versions omit.
-    pub extension: IncidentExtension,
     /// The node that recorded the incident.
     pub witness: NodeId,
 }
 
 impl Record {
     /// Attributes an incident to the node that recorded it.
-    pub fn new(incident: ExtendedIncident, witness: NodeId) -> Self {
-        Self { view: incident.base, extension: incident.extension, witness }
+    pub fn new(incident: IncidentView, witness: NodeId) -> Self {
+        Self { view: incident, witness }
     }
 
     /// Returns `true` if a member was unreachable and returned without a restart.

@@ -134,10 +134,10 @@ fn undated(node: &NodeId, state: State, reason: &str) -> Symptom {
 }
 
 fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
-    let Record { view, extension, witness } = record;
+    let Record { view, witness } = record;
     let is_instant = view.service.is_none() && view.until_us == Some(view.since_us);
     let state = match view.state.as_str() {
-        _ if extension.maintenance => State::Maintenance,
+        _ if view.maintenance => State::Maintenance,
         "merged" => State::Merged,
         "disk-fault" => State::DiskFault,
         "held" => State::Held,
@@ -154,8 +154,8 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         since_us: Some(view.since_us),
         until_us: view.until_us,
         began_earlier: view.began_earlier,
-        services: extension.affected.clone(),
-        down_services: extension.down_services.clone(),
+        services: view.affected.clone(),
+        down_services: view.down_services.clone(),
         then: view.then.clone(),
         witness: Some(witness.clone()),
         ..undated(&view.node, state, &view.reason)
@@ -163,7 +163,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
     match &view.service {
         Some(id) if !state.is_only_recorded() => {
             // Older nodes record only the ID of the instance.
-            let name = extension.service_name.as_ref().or_else(|| {
+            let name = view.service_name.as_ref().or_else(|| {
                 let mut on_node = input.instances.iter().filter(|instance| instance.node == view.node);
                 Some(&on_node.find(|instance| instance.id == *id)?.name)
             });

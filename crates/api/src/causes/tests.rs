@@ -1,6 +1,6 @@
 use super::*;
 use crate::incidents::NodeMaintenance;
-use crate::{Extended, IncidentView, InstanceView, MemberView};
+use crate::{IncidentView, InstanceView, MemberView};
 use rumormill_core::{Generation, Health, Incarnation, Member, NodeId, Service, Status};
 use std::ops::Range;
 
@@ -62,8 +62,9 @@ impl Cluster {
             began_earlier: false,
             until_us: is_closed.then(|| period.end * SECOND_US),
             then: is_closed.then(|| then.to_owned()),
+            ..IncidentView::new(id(node), Generation(1), String::new(), 0)
         };
-        self.records.push(Record::new(Extended::new(view, Default::default()), id(0)));
+        self.records.push(Record::new(view, id(0)));
         self.records.last_mut().expect("a record was added")
     }
 
@@ -94,7 +95,7 @@ impl Cluster {
     }
 
     fn maintain(&mut self, node: usize, name: &str, since: u64) {
-        self.fail(node, name, since).extension.maintenance = true;
+        self.fail(node, name, since).view.maintenance = true;
         self.instance(node, name).maintenance = Some("upgrade".to_owned());
     }
 
@@ -245,7 +246,7 @@ fn maintenance_is_named_and_needs_no_attention() {
         cluster.maintenance.push(NodeMaintenance::new(id(3), "upgrade".to_owned()));
     });
     check(&["info 9..20 Maintenance of shop: 1 instance"], |cluster| {
-        cluster.failed(1, "shop", 9..20, "up").extension.maintenance = true;
+        cluster.failed(1, "shop", 9..20, "up").view.maintenance = true;
     });
 }
 
@@ -364,7 +365,7 @@ fn count_of_failing_instances_includes_those_of_absent_nodes() {
 fn resolved_outage_keeps_its_peak_and_stays_apart_from_a_contained_failure() {
     let mut cluster = Cluster::new(5);
     for node in [1, 2] {
-        cluster.failed(node, "shop", 10..20, "up").extension.down_services = vec!["shop".to_owned()];
+        cluster.failed(node, "shop", 10..20, "up").view.down_services = vec!["shop".to_owned()];
     }
     cluster.failed(1, "shop", 23..25, "up");
     cluster.failed(1, "shop", 28..30, "up");
@@ -397,7 +398,7 @@ fn mutual_suspicion_proves_a_partition_unless_it_is_brief() {
 #[test]
 fn resolved_outage_names_its_own_duration_if_the_incident_was_longer() {
     let outage = |cluster: &mut Cluster, node, name: &str, period| {
-        cluster.failed(node, name, period, "up").extension.down_services = vec![name.to_owned()];
+        cluster.failed(node, name, period, "up").view.down_services = vec![name.to_owned()];
     };
     check(&["info 10..112 shop was failing, and down for 8 s: 2 instances"], |cluster| {
         outage(cluster, 1, "shop", 10..112);

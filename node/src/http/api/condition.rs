@@ -10,7 +10,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::convert::Entry;
 use utoipa::IntoParams;
 use utoipa::openapi::Required;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
@@ -80,8 +80,7 @@ pub(crate) struct ReadPreconditions {
 impl ReadPreconditions {
     /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
     /// 13.2.2).
-    pub(crate) fn evaluate(self, extended: &ExtendedEntry) -> Result<Response, Failure> {
-        let entry = &extended.base;
+    pub(crate) fn evaluate(self, entry: &Entry) -> Result<Response, Failure> {
         if let Some(EntityTags::These(tags)) = self.if_match
             && !strong_etag_versions(tags)?.contains(&entry.version)
         {
@@ -97,7 +96,7 @@ impl ReadPreconditions {
             EntityTags::Any => true,
             EntityTags::These(tags) => tags.iter().any(|tag| tag.version == entry.version),
         });
-        Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { entry_response(extended) })
+        Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { entry_response(entry) })
     }
 }
 
@@ -129,17 +128,17 @@ fn with_etag(entry: &Entry, answer: impl IntoResponse) -> Response {
 }
 
 /// Responds with an entry and its version. This is the most frequent response, so its buffers are allocated only once.
-pub(crate) fn entry_response(entry: &ExtendedEntry) -> Response {
+pub(crate) fn entry_response(entry: &Entry) -> Response {
     /// This includes the headers that the middleware adds.
     const HEADERS_MAX: usize = 12;
     /// The usual size of the fields other than the key and the value.
     const METADATA_BYTES: usize = 192;
-    let mut json = Vec::with_capacity(entry.base.key.len() + entry.base.value.0.get().len() + METADATA_BYTES);
+    let mut json = Vec::with_capacity(entry.key.len() + entry.value.0.get().len() + METADATA_BYTES);
     serde_json::to_writer(&mut json, entry).expect("an entry always encodes");
     let mut response = Response::new(Body::from(json));
     response.headers_mut().reserve(HEADERS_MAX);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    with_etag(&entry.base, response)
+    with_etag(entry, response)
 }
 
 #[derive(Debug, PartialEq)]

@@ -19,13 +19,13 @@ use axum::extract::{FromRequestParts, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::convert::Entry;
 use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
 use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written};
 use rumormill_api::restores::AS_WRITTEN_HEADER;
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
-    SetChange, SetChanged, SetKind, SetView, exact,
+    CounterBody, CounterView, DeleteView, EntryView, KeyList, Role, SeenView, SetBody, SetChange, SetChanged,
+    SetKind, SetView, exact,
 };
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};
@@ -92,18 +92,6 @@ struct WriteQuery {
     /// `rumormill-acks` header gives the number of acknowledgements. The write takes effect in either case.
     #[param(minimum = 1, maximum = 16)]
     acks: Option<u32>,
-}
-
-/// [`exact::SetBody`] with its [`EntryExtension`]. serde cannot flatten a struct that contains raw JSON.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExtendedSetBody {
-    value: exact::Json,
-    ttl_ms: Option<u64>,
-    #[serde(default)]
-    kind: SetKind,
-    #[serde(default)]
-    binary: bool,
 }
 
 /// Whether the request keeps the order of the fields in its value.
@@ -187,7 +175,7 @@ async fn key(
     PathParams(key): PathParams,
     known: ReadPreconditions,
 ) -> Result<Response, Failure> {
-    let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
+    let entry = reader.entry::<Entry>(&Key::new(&key)?).await?;
     let entry = entry.ok_or_else(|| no_such_key(&key, reader.node()))?;
     known.evaluate(&entry)
 }
@@ -211,7 +199,7 @@ async fn set_key(
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
     AsWritten(is_as_written): AsWritten,
-    problem::Body(ExtendedSetBody { value, ttl_ms, kind, binary }): problem::Body<ExtendedSetBody>,
+    problem::Body(SetBody { value, ttl_ms, kind, binary, .. }): problem::Body<exact::SetBody>,
 ) -> Result<Response, Failure> {
     let invalid =
         |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
@@ -240,11 +228,7 @@ async fn set_key(
         }
     };
     let written = write_and_wait(&node, &key, change, wanted.into(), query).await?;
-    let mut entry = ExtendedEntry::new(
-        written.entry.expect("the entry exists after the write"),
-        EntryExtension::default(),
-    );
-    entry.extension.binary = binary;
+    let entry = written.entry.expect("the entry exists after the write");
     Ok(response_with_acks(written.acks, entry_response(&entry)))
 }
 

@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use rumormill_agent::convert::ExtendedEntry;
+use rumormill_agent::convert::Entry;
 use std::convert::Infallible;
 
 /// Responds with the entries of `scan`. A result of several pages is streamed, and is aborted if a read fails.
@@ -51,7 +51,7 @@ impl ListingEncoder {
     }
 
     async fn next_chunk(&mut self) -> Result<Vec<u8>, ReadInterrupted> {
-        let entries: Vec<ExtendedEntry> = self.scan.next_page().await?;
+        let entries: Vec<Entry> = self.scan.next_page().await?;
         let mut chunk = Vec::new();
         if !self.has_written_entry {
             chunk.extend(br#"{"keys":["#);

@@ -48,10 +48,9 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use rumormill_agent::convert;
-use rumormill_api::rollouts::RevocationExtension;
 use rumormill_api::{
-    CodeView, Extended, ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, JoinBody, JoiningView,
-    MemberList, MinuteList, NamedCodeBody, Problem, RevokeBody, Role, StatusView,
+    CodeBody, CodeView, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody,
+    Role, StatusView,
 };
 use serde::Deserialize;
 use std::time::Duration;
@@ -126,7 +125,7 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node's status", body = StatusView),
 ))]
-async fn status(reader: ScopedReader) -> Result<Json<ExtendedStatus>, Failure> {
+async fn status(reader: ScopedReader) -> Result<Json<StatusView>, Failure> {
     Ok(Json(reader.status().await?))
 }
 
@@ -134,7 +133,7 @@ async fn status(reader: ScopedReader) -> Result<Json<ExtendedStatus>, Failure> {
 #[utoipa::path(get, path = "/members", tag = "cluster", responses(
     (status = 200, description = "The members, ordered by name", body = MemberList),
 ))]
-async fn members(State(node): State<NodeHandle>) -> Result<Json<ExtendedMemberList>, Failure> {
+async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Failure> {
     Ok(Json(node.call_agent(|agent, now| convert::member_list(agent.engine(), now)).await?))
 }
 
@@ -152,7 +151,7 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<ExtendedMemberLi
 async fn forget(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
-) -> Result<Json<ExtendedMemberList>, Failure> {
+) -> Result<Json<MemberList>, Failure> {
     node.forget(&parse_member_name(&member)?).await?;
     members(State(node)).await
 }
@@ -171,7 +170,7 @@ async fn leave_member(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
     QueryString(query): QueryString<LeaveQuery>,
-) -> Result<Json<ExtendedStatus>, Failure> {
+) -> Result<Json<StatusView>, Failure> {
     let member = parse_member_name(&member)?;
     if member == *node.id() {
         return leave(State(node), QueryString(query)).await;
@@ -184,9 +183,9 @@ async fn leave_member(
 
 /// Lists the periods in which this node saw a member not alive, a service not up, drift or a halted deployment.
 #[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
-    (status = 200, description = "The latest 256 incidents, oldest first, and those of deployments", body = ExtendedIncidentList),
+    (status = 200, description = "The latest 256 incidents, oldest first, and those of deployments", body = IncidentList),
 ))]
-async fn incidents(reader: ScopedReader) -> Result<Json<ExtendedIncidentList>, Failure> {
+async fn incidents(reader: ScopedReader) -> Result<Json<IncidentList>, Failure> {
     let incidents = reader.node().call_agent(|agent, _| agent.incidents()).await?;
     Ok(Json(reader.redact(incidents)?))
 }
@@ -200,12 +199,12 @@ async fn minutes(reader: ScopedReader) -> Result<Json<MinuteList>, Failure> {
 }
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.
-#[utoipa::path(post, path = "/codes", tag = "access", request_body = NamedCodeBody, responses(
+#[utoipa::path(post, path = "/codes", tag = "access", request_body = CodeBody, responses(
     (status = 200, description = "The code. Append `#code=` and the code to the dashboard's URL", body = CodeView),
 ))]
 async fn make_code(
     Extension(authenticator): Extension<Authenticator>,
-    Body(body): Body<NamedCodeBody>,
+    Body(body): Body<CodeBody>,
 ) -> Result<Json<CodeView>, Failure> {
     let mut claims = Claims::new(body.role);
     if let Some(name) = &body.name {
@@ -226,7 +225,6 @@ async fn make_code(
 #[into_params(parameter_in = Query)]
 struct RevokeQuery {
     /// Report the effect on rollouts.
-    // It is optional, because clients before 0.4.0 reject a response with this report.
     #[serde(default)]
     #[param(required = false)]
     rollouts: bool,
@@ -243,7 +241,7 @@ async fn revoke(
     AttributedHandle(node): AttributedHandle,
     QueryString(query): QueryString<RevokeQuery>,
     Body(body): Body<RevokeBody>,
-) -> Result<Json<Extended<RevokeBody, RevocationExtension>>, Failure> {
+) -> Result<Json<RevokeBody>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {
         // The input may be a secret, so the error does not include it.
         problem(
@@ -253,13 +251,13 @@ async fn revoke(
             format!("the value {why}"),
         )
     })?;
-    let mut extension = RevocationExtension::default();
+    let mut response = RevokeBody::new(token.to_string());
     if query.rollouts {
-        extension.rollouts = Some(node.revoke_and_report(&token).await?);
+        response.rollouts = Some(node.revoke_and_report(&token).await?);
     } else {
         node.revoke(&token).await?;
     }
-    Ok(Json(Extended::new(RevokeBody { token: token.to_string() }, extension)))
+    Ok(Json(response))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -309,7 +307,7 @@ struct LeaveQuery {
 async fn leave(
     State(node): State<NodeHandle>,
     QueryString(query): QueryString<LeaveQuery>,
-) -> Result<Json<ExtendedStatus>, Failure> {
+) -> Result<Json<StatusView>, Failure> {
     match node.leave_and_report(query.force).await? {
         LeaveOutcome::Left(status) => Ok(Json(*status)),
         LeaveOutcome::Stayed { unreplicated_keys } => {

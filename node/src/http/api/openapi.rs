@@ -18,13 +18,8 @@ use super::config::{self, Configuration};
 use crate::http::policy::RoutePolicy;
 use crate::http::routes::{API_BASE, Routes};
 use axum::Json;
-use rumormill_api::rollouts::RevocationExtension;
-use rumormill_api::{
-    EntryExtension, EntryView, IncidentExtension, IncidentView, MemberList, MemberListExtension, Problem,
-    ProblemExtension, RevokeBody, SetBody, StatusExtension, StatusView,
-};
+use rumormill_api::Problem;
 use serde_json::{Map, Value, json};
-use std::borrow::Cow;
 use utoipa::{OpenApi, ToSchema};
 
 #[derive(OpenApi)]
@@ -39,7 +34,7 @@ use utoipa::{OpenApi, ToSchema};
         (name = "cluster", description = "Node status, membership, services and run-time settings"),
         (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
-    components(schemas(EntryExtension, IncidentExtension, MemberListExtension, Problem, ProblemExtension, RevocationExtension, StatusExtension)),
+    components(schemas(Problem)),
 )]
 struct Document;
 
@@ -57,15 +52,6 @@ pub(in crate::http) fn with_openapi_route(routes: fn() -> Routes) -> Routes {
 
 /// Adds the parts of the document that the route annotations omit.
 fn complete_document(document: &mut Value) {
-    let schemas = &mut document["components"]["schemas"];
-    merge_extension_schema::<ProblemExtension>(schemas, &[Problem::name()]);
-    merge_extension_schema::<RevocationExtension>(schemas, &[RevokeBody::name()]);
-    // The request and the response share this schema.
-    schemas[RevokeBody::name().as_ref()]["properties"]["rollouts"]["readOnly"] = true.into();
-    merge_extension_schema::<StatusExtension>(schemas, &[StatusView::name()]);
-    merge_extension_schema::<IncidentExtension>(schemas, &[IncidentView::name()]);
-    merge_extension_schema::<MemberListExtension>(schemas, &[MemberList::name()]);
-    merge_extension_schema::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::tuning_schema();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
@@ -135,15 +121,4 @@ fn add_write_responses(responses: &mut Map<String, Value>) {
     let full =
         "The store is full and nothing was written; or a `durable` write took effect but is not on disk";
     responses.insert("507".into(), json!({ "description": full }));
-}
-
-/// Moves the properties of the extension `E` into the schemas named `bases`, which keep their released names.
-fn merge_extension_schema<E: ToSchema>(schemas: &mut Value, bases: &[Cow<'_, str>]) {
-    let extension = schemas.as_object_mut().and_then(|schemas| schemas.remove(E::name().as_ref()));
-    let extension = extension.expect("the extension is listed in `Document`");
-    for (name, property) in extension["properties"].as_object().into_iter().flatten() {
-        for base in bases {
-            schemas[base.as_ref()]["properties"][name] = property.clone();
-        }
-    }
 }

@@ -14,7 +14,7 @@ use crate::net::address::is_loopback;
 use crate::observability::subscription::Subscription;
 use crate::read::{KeyScan, ReadInterrupted, ScopedReader};
 use crate::runtime::events::WatchFrom;
-use crate::runtime::status::status;
+use crate::runtime::status::brief_status;
 use crate::trust::while_valid;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
@@ -211,7 +211,7 @@ impl Observer {
             let page = self.reader.page_of_changes(&self.subscription).await?;
             for event in page.items {
                 match event.entry {
-                    Some(entry) => entries.push(entry.base),
+                    Some(entry) => entries.push(entry),
                     None => gone.push(Gone { key: event.key, kind: event.kind }),
                 }
             }
@@ -245,7 +245,7 @@ impl Observer {
     async fn read_overview(&mut self) -> Result<ClusterOverview, ReadInterrupted> {
         let read = self.node.call_driver(|driver| ClusterOverview {
             at_us: driver.engine().state().unix(driver.now()).as_micros(),
-            status: Box::new(status(driver)),
+            status: Box::new(brief_status(driver)),
             members: convert::members(driver.engine(), driver.now()),
         });
         let mut overview = read.await?;

@@ -10,7 +10,7 @@ use crate::http::policy::AllowedClients;
 use crate::read::ScopedReader;
 use crate::write::Condition;
 use rumormill_agent::observe::validate_write;
-use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
+use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{ArrivalRequest, Role};
 use std::time::Duration;
@@ -26,8 +26,8 @@ impl Observer {
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
     ) -> Result<(), CloseReason> {
         match message {
-            Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
-                Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
+            Some(Ok(Message::Text(text))) => match serde_json::from_str::<Request>(&text) {
+                Ok(Request { id, command, ttl_ms, deadline_us, .. }) => {
                     let role = self.permissions.role.unwrap_or(Role::Metrics);
                     let reply = match command {
                         _ if let Err(refusal) = self.permissions.check_command(&command) => {

@@ -46,7 +46,7 @@ async fn request_with(node: &NodeHandle, token: &str, method: &str, path: &str) 
 }
 
 async fn state(node: &NodeHandle) -> SyncState {
-    node.extended_status().await.expect("the node runs").extension.sync.expect("a sync state").state
+    node.status().await.expect("the node runs").sync.expect("a sync state").state
 }
 
 /// A source with data, and a node that was partitioned from it during its first sync.

@@ -190,8 +190,8 @@ async fn million_users_and_a_restart_in_every_window_leave_the_store_usable() {
         for node in cluster.nodes() {
             node.set(&format!("orders/{window}"), 1).await.expect("the store has room");
             assert_eq!(node.history("colour", 10).await.expect("history").versions.len(), 2);
-            let status = node.extended_status().await.expect("status");
-            assert!(status.base.store.keys <= 2 * 3_125 + 10, "{status:?}");
+            let status = node.status().await.expect("status");
+            assert!(status.store.keys <= 2 * 3_125 + 10, "{status:?}");
         }
         sleep_until_next_window(&open(&cluster.node(0)).await).await;
     }
@@ -208,8 +208,7 @@ async fn counts_of_many_nodes_do_not_fill_a_small_store() {
     cluster.converged().await;
     for node in cluster.nodes() {
         node.set(node.id().as_str(), 1).await.expect("the store has room");
-        let used_percent =
-            node.extended_status().await.expect("status").extension.capacity.expect("a limit").used_percent;
+        let used_percent = node.status().await.expect("status").capacity.expect("a limit").used_percent;
         assert!((70..90).contains(&used_percent), "{used_percent}");
         assert_eq!(send(&open(&node).await, "ada", 60), 50, "the limit is still exact on each node");
     }

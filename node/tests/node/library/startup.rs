@@ -73,7 +73,7 @@ async fn rejected_key_is_an_error_unless_a_peer_has_accepted_it() {
             "{}: {result:?}",
             node.id()
         );
-        let sync = node.extended_status().await.expect("the node runs").extension.sync.expect("a sync state");
+        let sync = node.status().await.expect("the node runs").sync.expect("a sync state");
         assert_eq!(sync.ready, node.id().as_str() == "accepted", "{}", node.id());
     });
     futures_util::future::join_all(checks).await;

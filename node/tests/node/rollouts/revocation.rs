@@ -80,7 +80,8 @@ async fn released_request_aborts_the_rollout_of_a_derived_token() {
     fixture.stage(1, derived["token"]["token"].as_str().expect("a token")).await;
 
     let client = Client::new(&node.url()).expect("a URL").with_keys(&fixture.keys, CLUSTER);
-    let response = client.send::<RevokeBody>(Method::POST, "revocations", Some(&RevokeBody { token })).await;
+    let response =
+        client.send::<RevokeBody>(Method::POST, "revocations", Some(&RevokeBody::new(token))).await;
     response.expect("the response has no new field");
     assert_eq!(node.rollout(KEY).await.expect("read").state, RolloutState::Aborted);
 }

@@ -221,7 +221,8 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     assert_eq!((expires - status.at_us) / 1_000_000 / DAY.as_secs(), 89);
 
     // Connect like the page that `rumormill dashboard` opens, from another machine.
-    let made = client.send(hyper::Method::POST, "codes", Some(&CodeBody { role: Role::Read, ttl_ms: None }));
+    let body = CodeBody::new(Role::Read);
+    let made = client.send(hyper::Method::POST, "codes", Some(&body));
     let CodeView { code } = made.await.expect("the key is enough");
     let protocols = format!("{OBSERVE_SUBPROTOCOL}, {}", code.expect("the cluster has a key"));
     let request = upgrade("origin: https://gossip.example\r\n")

@@ -23,7 +23,7 @@ use crate::support::{
     CLUSTER, Client as Socket, all_read, check_problem, cluster, count_of, holds, node, request, statuses,
     until,
 };
-use rumormill_api::{Role, SetBody, SetKind};
+use rumormill_api::{Role, SetBody};
 use rumormill_core::{Codec, Status};
 use rumormill_node::NodeHandle;
 use rumormill_node::client::{Client, ClientError};
@@ -326,7 +326,7 @@ async fn only_public_routes_work_without_credentials() {
 async fn client_sends_no_data_to_server_without_the_key() {
     let key = Key::random();
     let target = start("target", &key).await;
-    let body = SetBody { value: "s3cret".into(), ttl_ms: None, kind: SetKind::Register };
+    let body = SetBody::new("s3cret");
     let client =
         |url: &str, key: &Key| Client::new(url).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
     let set = async |client: Client| {

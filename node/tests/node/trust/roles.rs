@@ -171,7 +171,7 @@ async fn observer_role_applies_to_local_and_proxied_commands() {
             (4, tune(0), Role::Admin),
             (5, tune(1), Role::Admin),
         ] {
-            socket.text(&serde_json::to_string(&Request { id, command }).expect("it encodes")).await;
+            socket.text(&serde_json::to_string(&<Request>::new(id, command)).expect("it encodes")).await;
             let answer = |message: &Value| {
                 if message["answer"]["id"] != id {
                     return None;
@@ -225,7 +225,7 @@ async fn login_code_is_exchanged_once_for_a_token() {
     let key = Key::random();
     let node = start("shown", &key).await;
     let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
-    let body = CodeBody { role: Role::Write, ttl_ms: None };
+    let body = CodeBody::new(Role::Write);
     let made: CodeView =
         client.send(hyper::Method::POST, "codes", Some(&body)).await.expect("the client has the key");
     let code = made.code.expect("the cluster has a key");

@@ -2,7 +2,7 @@ use super::*;
 use crate::browser::canvas::Size;
 use crate::draw::layout::Point;
 use crate::draw::{figure::Figure, views::ViewKind};
-use crate::live::fixtures::{id, member, own, snapshot, status, writer};
+use crate::live::fixtures::{changed, id, member, own, snapshot, status, writer};
 use crate::live::graph::symbols::{self, Fill};
 use crate::live::model::nodes_tab::members::rows;
 use crate::live::model::sources::events::WriteId;
@@ -64,7 +64,8 @@ fn failed_members_are_labelled_in_a_crowded_ring() {
 
 #[test]
 fn tree_follows_the_engines_order_and_skips_members_that_do_not_forward() {
-    let tab = MemberView { address: None, ..member("b-tab", Status::Alive) };
+    let mut tab = member("b-tab", Status::Alive);
+    tab.address = None;
     let view =
         view([tab, member("c", Status::Down), member("n2", Status::Alive), member("n10", Status::Alive)]);
     let cluster = cluster(&view, &rows(&view, 0));
@@ -75,7 +76,7 @@ fn tree_follows_the_engines_order_and_skips_members_that_do_not_forward() {
 
 #[test]
 fn connections_of_all_responding_members_are_drawn_once() {
-    let unlinked = |name| MemberView { linked: false, ..member(name, Status::Alive) };
+    let unlinked = |name| changed(member(name, Status::Alive), |view| view.linked = false);
     let mut view =
         view([member("b", Status::Alive), unlinked("c"), unlinked("d"), member("e", Status::Down)]);
     for (name, peers, error) in

@@ -244,10 +244,5 @@ fn outcome_of(key: String, result: WriteResult) -> Reply {
     let Some(CurrentValue { kind, json }) = result.current else {
         return Reply::Gone { changed: result.changed };
     };
-    let value = value_from(&json);
-    let author = None;
-    let stamp_us = None;
-    let expires_us = None;
-    let version = String::new();
-    Reply::Done(EntryView { key, kind, value, author, stamp_us, expires_us, version })
+    Reply::Done(EntryView::new(key, kind, value_from(&json)))
 }

@@ -12,8 +12,11 @@ fn live() -> View {
 }
 
 fn sending(messages: u64) -> StatusView {
-    let totals = Totals { sent_messages: messages, ..Totals::default() };
-    StatusView { totals, ..status("a", 1) }
+    let mut totals = Totals::default();
+    totals.sent_messages = messages;
+    let mut view = status("a", 1);
+    view.totals = totals;
+    view
 }
 
 #[test]
@@ -100,7 +103,8 @@ fn switching_nodes_resets_the_view_and_logs_an_event() {
 fn node_restart_leaves_a_rate_gap_and_abandons_pending_requests() {
     let mut view = live();
     view.requests.add(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
-    let reborn = StatusView { generation: Generation(8), ..sending(1_000) };
+    let mut reborn = sending(1_000);
+    reborn.generation = Generation(8);
     view.apply(snapshot(6_000_000, reborn, vec![own("a")]), 2_000);
     assert!(view.requests.iter().map(|request| &request.outcome).eq([&Outcome::Unknown]));
     assert_eq!(view.rates.seconds().flatten().count(), 0);

@@ -85,8 +85,7 @@ impl Cluster {
 
     pub(crate) fn has_open_incident(&mut self, node: usize, subject: usize, state: &str) -> bool {
         let incidents = self.process_mut(node).agent.incidents().incidents;
-        let mut open =
-            incidents.iter().map(|incident| &incident.base).filter(|incident| incident.until_us.is_none());
+        let mut open = incidents.iter().filter(|incident| incident.until_us.is_none());
         open.any(|incident| incident.node == node_id(subject) && incident.state == state)
     }
 }

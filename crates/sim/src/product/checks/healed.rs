@@ -161,8 +161,8 @@ impl Cluster {
     pub(crate) fn check_incidents(&mut self, node: usize) -> Result<(), String> {
         let mut open = BTreeSet::<Subject>::new();
         for incident in self.process_mut(node).agent.incidents().incidents {
-            if incident.base.until_us.is_none() {
-                open.insert((incident.base.node, incident.base.service));
+            if incident.until_us.is_none() {
+                open.insert((incident.node, incident.service));
             }
         }
         let real = self.real_failures();

@@ -24,8 +24,8 @@ use output::BackupFile;
 use rumormill_agent::backup::{BackupOptions, BackupSource, BackupSummary, StoredEntry, write_backup};
 use rumormill_agent::chunks::ChunkHash;
 use rumormill_agent::prefix::wildcard_hint;
+use rumormill_api::StatusView;
 use rumormill_api::leaves::LeafRecords;
-use rumormill_api::{ExtendedStatus, StatusView};
 use rumormill_node::client::{Client, query_value};
 use std::io::{IsTerminal, stdout};
 use std::path::Path;
@@ -75,7 +75,7 @@ async fn export(
     let before = require_all_data(client, args).await?;
     let source = RemoteNode { client, pooled: client.clone().reusing_connections(), progress };
     let prefix = args.prefix.as_str();
-    let is_scoped = before.extension.scope.is_some();
+    let is_scoped = before.scope.is_some();
     if is_scoped && prefix.is_empty() && !args.include_revocations {
         warn!(
             "a scoped token cannot read token revocations, so the backup omits them; to rebuild a cluster, back up with a token \
@@ -88,7 +88,7 @@ async fn export(
 
     let after: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(
-        after.generation == before.base.generation,
+        after.generation == before.generation,
         "the node restarted during the backup; discard the output and retry"
     );
     if !summary.incomplete_bundles.is_empty() {
@@ -110,14 +110,14 @@ async fn export(
 }
 
 /// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
-async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<ExtendedStatus> {
+async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<StatusView> {
     let status = wait_for_sync(client, "back up", Some(args.force)).await?;
     ensure!(
-        args.force || status.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
+        args.force || status.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
     );
-    if let Some(stall) = status.extension.sync.as_ref().and_then(|sync| sync.stall.as_ref()) {
+    if let Some(stall) = status.sync.as_ref().and_then(|sync| sync.stall.as_ref()) {
         ensure!(
             args.force || !stall.cut_off,
             "cannot back up: {stall}; use another node with --url, or --force to continue anyway"
@@ -125,16 +125,16 @@ async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<
         warn!("the backup is incomplete, because {stall}");
     }
     ensure!(
-        status.extension.uplink.is_none(),
+        status.uplink.is_none(),
         "cannot back up: the node is a leaf, which has only some keys; use a member with --url"
     );
-    if let Some(peer) = status.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
+    if let Some(peer) = status.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
         warn!(%peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
     } else if super::held::concerns_node(client).await {
         warn!(
             "a restore separates this node from others, so the backup lacks their data; see `rumormill held`"
         );
-    } else if status.extension.sync.as_ref().is_some_and(|sync| sync.awaits_cluster) {
+    } else if status.sync.as_ref().is_some_and(|sync| sync.awaits_cluster) {
         warn!("the node started empty and has not met its cluster, so the backup has only its own writes");
     }
     if let Some(scope) = scope_hiding_part_of_prefix(&status, args.prefix.as_str()) {

@@ -10,23 +10,19 @@ use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
 use crate::support::connect::{
-    Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
-    warn_of_missing_port,
+    Method, client, explain_client_error, plain_text, preview_value, print_json, warn_of_missing_port,
 };
 use crate::support::output::{format_age, print, print_bytes, print_streaming, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
-use rumormill_api::exact::{Json, WatchEvent};
-use rumormill_api::http::KeyPage;
+use rumormill_api::exact::{EntryView, Json, KeyList, WatchEvent};
 use rumormill_api::{
-    CounterBody, CounterView, EntryExtension, ExtendedStatus, JoinBody, JoiningView, MemberList, MemberView,
-    StatusView, SyncView,
+    CounterBody, CounterView, JoinBody, JoiningView, MemberList, MemberView, StatusView, SyncView,
 };
 use rumormill_core::Kind;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::prefix::Prefix;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use status::format_seconds;
 use tracing::warn;
@@ -129,13 +125,12 @@ async fn print_keys(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
     if target.json {
         return print_response(&path, target).await;
     }
-    let list: KeyPage<Json> = client(target)?.get(&path).await.map_err(explain_client_error)?;
-    let row = |json| {
-        let (entry, is_binary) = decode_entry(json)?;
+    let list: KeyList = client(target)?.get(&path).await.map_err(explain_client_error)?;
+    let row = |entry: EntryView| {
         let author = entry.author.as_ref().map_or_else(String::new, ToString::to_string);
-        Ok([entry.key, entry.kind.to_string(), preview_value(&entry.value, is_binary), author])
+        [entry.key, entry.kind.to_string(), preview_value(&entry.value, entry.binary), author]
     };
-    let rows = list.keys.iter().map(row).collect::<anyhow::Result<Vec<_>>>()?;
+    let rows: Vec<_> = list.keys.into_iter().map(row).collect();
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
 }
 
@@ -149,8 +144,8 @@ async fn print_value(key: &str, no_newline: bool, raw: bool, target: &TargetNode
     if target.json {
         return print_response(&path, target).await;
     }
-    let (entry, is_binary) = decode_entry(&client(target)?.get(&path).await.map_err(explain_client_error)?)?;
-    if is_binary {
+    let entry: EntryView = client(target)?.get(&path).await.map_err(explain_client_error)?;
+    if entry.binary {
         if raw {
             return print_bytes(&serde_json::from_str::<Vec<u8>>(entry.value.0.get())?);
         }
@@ -201,13 +196,7 @@ async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
 }
 
 fn format_change(json: &Json) -> anyhow::Result<String> {
-    #[derive(Deserialize)]
-    struct EventExtension {
-        entry: Option<EntryExtension>,
-    }
     let change: WatchEvent = serde_json::from_str(json.0.get()).context("the node sent an invalid event")?;
-    let extension: EventExtension = serde_json::from_str(json.0.get())?;
-    let is_binary = extension.entry.is_some_and(|entry| entry.binary);
     let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
     // Counters and sets that existed before the watch began have no timestamp.
     let is_known = change.at_us > 0;
@@ -219,7 +208,9 @@ fn format_change(json: &Json) -> anyhow::Result<String> {
     let key = &change.key;
     let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
     Ok(match &change.entry {
-        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview_value(&entry.value, is_binary)),
+        Some(entry) => {
+            format!("{time}  {key}{kind} = {}  {from}\n", preview_value(&entry.value, entry.binary))
+        }
         None => format!("{time}  {key}{kind} is gone  {from}\n"),
     })
 }
@@ -258,10 +249,10 @@ async fn fetch_diagnostics(node: &Client) -> Result<Value, ClientError> {
 async fn leave(is_forced: bool, target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
     let path = if is_forced { "leave?force=true" } else { "leave" };
-    let status: ExtendedStatus =
+    let status: StatusView =
         client.send(Method::POST, path, None::<&()>).await.map_err(explain_client_error)?;
-    let StatusView { node, cluster, disk, .. } = &status.base;
-    if let Some(keys @ 1..) = status.extension.unreplicated_keys {
+    let StatusView { node, cluster, disk, .. } = &status;
+    if let Some(keys @ 1..) = status.unreplicated_keys {
         let advice = if disk.is_some() { "; keep its data directory" } else { ", which may be lost" };
         eprintln!("warning: {node} could not hand off {keys} of its keys{advice}");
     }

@@ -10,7 +10,7 @@ use crate::support::output::print;
 use anyhow::{Context, ensure};
 use hyper::StatusCode;
 use rumormill_api::demo::gossip::Topic;
-use rumormill_api::{CodeView, NamedCodeBody, Role};
+use rumormill_api::{CodeBody, CodeView, Role};
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::http::{TUNNEL_URL, export_dashboard, tunnel_command};
 use rumormill_node::trust::Claims;
@@ -68,7 +68,9 @@ pub(crate) async fn create_login_code(
     lifetime: Option<Duration>,
 ) -> Result<Option<String>, ClientError> {
     let ttl_ms = lifetime.map(|lifetime| u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
-    let body = NamedCodeBody { role, ttl_ms, name };
+    let mut body = CodeBody::new(role);
+    body.ttl_ms = ttl_ms;
+    body.name = name;
     let made: CodeView = client.send(hyper::Method::POST, "codes", Some(&body)).await?;
     Ok(made.code)
 }

@@ -7,8 +7,8 @@ use crate::support::connect::{
 use crate::support::output::{format_age_of, print, replace_control_characters};
 use crate::support::terminal::confirm;
 use anyhow::Context;
+use rumormill_api::MemberList;
 use rumormill_api::inventory::DeploymentList;
-use rumormill_api::{ExtendedMemberList, MemberList};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, key_path};
 use std::collections::BTreeSet;
@@ -56,10 +56,10 @@ async fn select_down_members(
     down_for_ms: u64,
     is_confirmed: bool,
 ) -> anyhow::Result<Vec<String>> {
-    let list: ExtendedMemberList = client.get("members").await.map_err(explain_client_error)?;
+    let list: MemberList = client.get("members").await.map_err(explain_client_error)?;
     let mut selected = Vec::new();
-    for member in list.base.members.iter().filter(|member| member.status == Status::Down) {
-        let age_ms = list.extension.down_for_ms.get(member.id.as_str());
+    for member in list.members.iter().filter(|member| member.status == Status::Down) {
+        let age_ms = list.down_for_ms.get(member.id.as_str());
         let age_ms =
             *age_ms.with_context(|| format!("the node does not say since when {} is down", member.id))?;
         if age_ms >= down_for_ms {
@@ -67,7 +67,7 @@ async fn select_down_members(
         }
     }
     let inventory: DeploymentList = client.get("deployments").await.map_err(explain_deploy_error)?;
-    mention_unlisted_machines(&list.base, &inventory);
+    mention_unlisted_machines(&list, &inventory);
     if selected.is_empty() {
         eprintln!("no member has been down for that long");
         return Ok(Vec::new());

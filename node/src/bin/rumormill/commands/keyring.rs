@@ -25,7 +25,7 @@ struct ClusterKeyUsage {
 
 pub(crate) async fn print_cluster_key_usage(target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
-    let MemberList { members } = client.get("members").await.map_err(explain_client_error)?;
+    let MemberList { members, .. } = client.get("members").await.map_err(explain_client_error)?;
     let mut held = BTreeMap::<String, ClusterKeyUsage>::new();
     let mut unknown = Vec::new();
     for member in members.iter().filter(|member| member.status.is_active()) {

@@ -23,7 +23,7 @@ fn names_no_rollout(rollouts: &RevokedRollouts) -> bool {
 pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
     let is_whole_token = token.starts_with(TOKEN_PREFIX);
-    let body = RevokeBody { token };
+    let body = RevokeBody::new(token);
     let revocation: Revocation = client
         .send(Method::POST, "revocations?rollouts=true", Some(&body))
         .await

@@ -3,7 +3,7 @@
 use crate::args::{ClientCommand, Command, LeafCommand, TargetNode};
 use crate::support::connect::client;
 use rumormill_agent::prefix::{Prefix, wildcard_hint};
-use rumormill_api::http::KeyPage;
+use rumormill_api::KeyList;
 use rumormill_node::client::query_value;
 use serde::de::IgnoredAny;
 
@@ -40,7 +40,7 @@ impl Wildcards {
     async fn is_known_to_match(&self, prefix: &str) -> bool {
         let Some(Ok(client)) = self.target.as_ref().map(client) else { return false };
         let path = format!("keys?prefix={}&limit=1", query_value(prefix));
-        client.get::<KeyPage<IgnoredAny>>(&path).await.is_ok_and(|page| !page.keys.is_empty())
+        client.get::<KeyList<IgnoredAny>>(&path).await.is_ok_and(|page| !page.keys.is_empty())
     }
 }
 

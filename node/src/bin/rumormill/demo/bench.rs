@@ -13,7 +13,7 @@ use crate::config::DashboardSettings;
 use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use anyhow::{Context, bail};
-use rumormill_api::{EntryView, SetBody, SetKind, StatusView};
+use rumormill_api::{EntryView, SetBody, StatusView};
 use rumormill_core::Status;
 use rumormill_core::wire::MessageKind;
 use rumormill_node::NodeHandle;
@@ -373,7 +373,7 @@ impl BenchCluster {
         if let Some(node) = self.handles.get(at) {
             node.set(key, number).await?;
         } else {
-            let body = SetBody { value: number.into(), ttl_ms: None, kind: SetKind::Register };
+            let body = SetBody::new(number);
             let path = format!("keys/{}", key_path(key));
             let _: EntryView = self.clients[at].send(hyper::Method::PUT, &path, Some(&body)).await?;
         }

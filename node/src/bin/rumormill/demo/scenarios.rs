@@ -9,9 +9,7 @@ use crate::args::Scenario;
 use crate::support::output;
 use anyhow::{Context, bail};
 use rumormill_api::demo::gossip::{COUNTER_KEY, Topic};
-use rumormill_api::{
-    CounterBody, CounterView, EntryView, InstanceBody, InstanceList, SetBody, SetKind, WatchEvent,
-};
+use rumormill_api::{CounterBody, CounterView, EntryView, InstanceBody, InstanceList, SetBody, WatchEvent};
 use rumormill_core::Health;
 use rumormill_node::Service;
 use rumormill_node::client::{Client, ClientError, WatchItem};
@@ -93,7 +91,7 @@ async fn write_sample_data(cluster: &DemoCluster) -> anyhow::Result<()> {
         ("search/timeout_ms", json!(250)),
     ];
     for (client, (key, value)) in clients.iter().cycle().zip(settings) {
-        let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+        let body = SetBody::new(value);
         let _: EntryView = send_request(client, hyper::Method::PUT, &format!("keys/{key}"), &body).await?;
     }
     let _: CounterView =
@@ -190,7 +188,7 @@ async fn play_config_scenario(cluster: &DemoCluster) -> anyhow::Result<Watchers>
         let at = number % clients.len();
         let path = format!("keys/{}", rumormill_node::client::key_path(&format!("{SETTINGS}{key}")));
         println!("\n{} sets {SETTINGS}{key} = {value}", cluster.specs[at].name);
-        let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+        let body = SetBody::new(value);
         let begun = Instant::now();
         let entry: EntryView = send_request(&clients[at], hyper::Method::PUT, &path, &body).await?;
         let mut missing = clients.len();

@@ -7,9 +7,9 @@ use crate::args::TargetNode;
 use anyhow::{Context, anyhow, bail, ensure};
 use hyper::Uri;
 use rumormill_agent::deploy::Bundle;
-use rumormill_api::exact::{EntryView, Json};
-use rumormill_api::http::KeyPage;
-use rumormill_api::{EntryExtension, ExtendedStatus, Protection, StatusView};
+use rumormill_api::KeyList;
+use rumormill_api::exact::Json;
+use rumormill_api::{Protection, StatusView};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, query_value};
 use rumormill_node::{Connector, Proxy, SyncState, join_address};
@@ -125,23 +125,13 @@ pub(crate) fn explain_deploy_error(error: ClientError) -> anyhow::Error {
     }
 }
 
-/// Returns an entry, and whether its value is binary.
-pub(crate) fn decode_entry(json: &Json) -> anyhow::Result<(EntryView, bool)> {
-    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
-    let entry = serde_json::from_str(json.0.get()).context("the node sent an invalid entry")?;
-    Ok((entry, serde_json::from_str::<EntryExtension>(json.0.get())?.binary))
-}
-
 /// Returns the token's scope if it hides some of the keys with the prefix.
-pub(crate) fn scope_hiding_part_of_prefix<'a>(
-    status: &'a ExtendedStatus,
-    prefix: &str,
-) -> Option<&'a [String]> {
-    status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|allowed| prefix.starts_with(allowed)))
+pub(crate) fn scope_hiding_part_of_prefix<'a>(status: &'a StatusView, prefix: &str) -> Option<&'a [String]> {
+    status.scope.as_deref().filter(|scope| !scope.iter().any(|allowed| prefix.starts_with(allowed)))
 }
 
-pub(crate) fn has_live_peer(status: &ExtendedStatus) -> bool {
-    status.base.members.get(&Status::Alive).is_some_and(|count| *count > 1)
+pub(crate) fn has_live_peer(status: &StatusView) -> bool {
+    status.members.get(&Status::Alive).is_some_and(|count| *count > 1)
 }
 
 /// Returns `true` if the node is known to run without a cluster key, so that it enforces no tokens or roles.
@@ -158,12 +148,12 @@ pub(crate) async fn wait_for_sync(
     client: &Client,
     operation: &str,
     force: Option<bool>,
-) -> anyhow::Result<ExtendedStatus> {
+) -> anyhow::Result<StatusView> {
     let started = Instant::now();
     loop {
-        let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
+        let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
         let is_overdue = started.elapsed() >= READY_WAIT / 2;
-        let sync = status.extension.sync.as_ref().context("the node reports no sync state; upgrade it")?;
+        let sync = status.sync.as_ref().context("the node reports no sync state; upgrade it")?;
         let lacks_seed = sync.awaits_seed && is_overdue;
         // A node that became ready alone is synced, although the data of its first peer is still on its way.
         let reason = if sync.ready && sync.awaits_cluster && has_live_peer(&status) && !is_overdue {
@@ -212,7 +202,7 @@ pub(crate) async fn for_each_entry_page<E: DeserializeOwned>(
         if body.len() < PAGE_BYTES_MAX / 4 {
             limit = PAGE_KEYS_MAX.min(2 * limit);
         }
-        let KeyPage { keys, next, .. } =
+        let KeyList { keys, next, .. } =
             serde_json::from_slice(&body).context("the node sent an invalid listing")?;
         take(keys)?;
         let Some(next) = next else { return Ok(()) };

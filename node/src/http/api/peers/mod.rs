@@ -19,7 +19,7 @@ use crate::read::ScopedReader;
 use hyper::Method;
 use rumormill_agent::observe::{evaluate, find_write_arrival, to_json, to_reply};
 use rumormill_api::exact::Reply;
-use rumormill_api::{ArrivalRequest, ExtendedStatus, PeerQuery, Role};
+use rumormill_api::{ArrivalRequest, PeerQuery, Role, StatusView};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 use source::QueriedMember;
@@ -71,7 +71,7 @@ pub(in crate::http) async fn request_leave(
     node: &NodeHandle,
     at: &NodeId,
     is_forced: bool,
-) -> Result<ExtendedStatus, MemberRequestError> {
+) -> Result<StatusView, MemberRequestError> {
     let client = node.member_client(at, Role::Admin).await?;
     let path = if is_forced { "leave?force=true" } else { "leave" };
     Ok(client.send(Method::POST, path, None::<&()>).await?)

@@ -13,8 +13,8 @@ use crate::read::{ReadInterrupted, ScopedReader};
 use hyper::{Method, StatusCode};
 use rumormill_agent::observe::{ClockOffsetEstimate, FactFilter, QueryError, QuerySource, seen_sequence};
 use rumormill_api::{
-    ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberList, MemberView, MinuteList, Role,
-    SeenView, exact,
+    FactList, IncidentList, InstanceList, MemberList, MemberView, MinuteList, Role, SeenView, StatusView,
+    exact,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Generation, NodeId, TraceRecord, Writer};
@@ -151,7 +151,7 @@ impl QuerySource for QueriedMember<'_> {
         self.peer.is_none()
     }
 
-    async fn status(&self) -> Result<ExtendedStatus, QueryError> {
+    async fn status(&self) -> Result<StatusView, QueryError> {
         let Some(peer) = &self.peer else { return Ok(self.reader.status().await?) };
         let status = peer.get("status").await?;
         Ok(self.reader.redact(status)?)
@@ -203,7 +203,7 @@ impl QuerySource for QueriedMember<'_> {
         }
     }
 
-    async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
+    async fn incidents(&self) -> Result<IncidentList, QueryError> {
         let incidents = match &self.peer {
             Some(peer) => peer.get("incidents").await?,
             None => self.reader.node().call_agent(|agent, _| agent.incidents()).await?,

@@ -21,8 +21,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::response::sse::Event;
 use futures_util::stream::{self, BoxStream, StreamExt};
-use rumormill_agent::convert::KeyEvent;
-use rumormill_api::{Role, WatchEvent};
+use rumormill_api::{Role, WatchEvent, exact};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::convert::Infallible;
@@ -170,27 +169,27 @@ fn preamble_message(preamble: &Preamble) -> Option<Message> {
     Some(Message::text(content.to_string()))
 }
 
-fn change_event(change: KeyEvent) -> Event {
+fn change_event(change: exact::WatchEvent) -> Event {
     let text = serde_json::to_string(&change).expect("a watch event always encodes");
     let event = Event::default().event(event_name(&change)).data(text);
-    match change.resume_id {
+    match change.id {
         Some(id) => event.id(id),
         None => event,
     }
 }
 
-fn change_message(change: KeyEvent) -> Message {
+fn change_message(change: exact::WatchEvent) -> Message {
     #[derive(Serialize)]
     struct ChangeMessage {
         #[serde(rename = "event")]
         event_name: &'static str,
         #[serde(flatten)]
-        change: KeyEvent,
+        change: exact::WatchEvent,
     }
     let content = ChangeMessage { event_name: event_name(&change), change };
     Message::text(serde_json::to_string(&content).expect("a watch event always encodes"))
 }
 
-fn event_name(change: &KeyEvent) -> &'static str {
+fn event_name(change: &exact::WatchEvent) -> &'static str {
     if change.entry.is_some() { "change" } else { "gone" }
 }

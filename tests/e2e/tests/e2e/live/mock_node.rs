@@ -189,61 +189,39 @@ fn id(name: &str) -> NodeId {
 }
 
 fn figures(behaviour: &Behaviour, count: u64) -> StatusView {
-    let totals =
-        Totals { rounds: count, sent_messages: 7 * count, sent_bytes: 300 * count, ..Totals::default() };
-    StatusView {
-        disk: None,
-        node: id("mock"),
-        cluster: behaviour.cluster.to_owned(),
-        generation: Generation(1),
-        incarnation: Incarnation(1),
-        status: Status::Alive,
-        address: Some("ws://127.0.0.1:1/gossip".to_owned()),
-        version: "0.1.0".to_owned(),
-        pid: 1,
-        protection: Protection::Key,
-        keys: Vec::new(),
-        certificate_expires_us: None,
-        uptime_ms: 1_000,
-        at_us: 1,
-        members: BTreeMap::from([(Status::Alive, 2)]),
-        tuning: Tuning::default(),
-        store: StoreView {
-            keys: 1,
-            bytes: 9,
-            version: count / 5,
-            hash: format!("{:016x}", count / 5),
-            repair: None,
-        },
-        totals,
-    }
+    let mut totals = Totals::default();
+    totals.rounds = count;
+    totals.sent_messages = 7 * count;
+    totals.sent_bytes = 300 * count;
+    let mut view = StatusView::new(id("mock"), behaviour.cluster.to_owned(), Generation(1));
+    view.incarnation = Incarnation(1);
+    view.status = Status::Alive;
+    view.address = Some("ws://127.0.0.1:1/gossip".to_owned());
+    view.version = "0.1.0".to_owned();
+    view.pid = 1;
+    view.uptime_ms = 1_000;
+    view.at_us = 1;
+    view.members = BTreeMap::from([(Status::Alive, 2)]);
+    view.store.keys = 1;
+    view.store.bytes = 9;
+    view.store.version = count / 5;
+    view.store.hash = format!("{:016x}", count / 5);
+    view.totals = totals;
+    view
 }
 
 fn member(name: &str, is_self: bool) -> MemberView {
-    MemberView {
-        id: id(name),
-        status: Status::Alive,
-        generation: Generation(1),
-        incarnation: Incarnation(1),
-        tags: Default::default(),
-        address: None,
-        is_self,
-        linked: !is_self,
-        unanswered_ms: None,
-        report: None,
-    }
+    let mut view = MemberView::new(id(name), Status::Alive, Generation(1), Incarnation(1));
+    view.is_self = is_self;
+    view.linked = !is_self;
+    view
 }
 
 fn entry(count: u64) -> EntryView {
-    EntryView {
-        key: "kept".to_owned(),
-        kind: Kind::Register,
-        value: count.into(),
-        author: Some(id("mock")),
-        stamp_us: Some(1),
-        expires_us: None,
-        version: String::new(),
-    }
+    let mut view = EntryView::new("kept".to_owned(), Kind::Register, count.into());
+    view.author = Some(id("mock"));
+    view.stamp_us = Some(1);
+    view
 }
 
 fn record(at_us: u64, number: u64) -> TraceRecord {

@@ -12,9 +12,9 @@ use crate::live::model::nodes_tab::members;
 use crate::live::model::sources::gossip::{Focus, QUERIED_MAX};
 use crate::live::model::sources::queries::{Demand, Outgoing};
 use crate::live::model::state::View;
+use rumormill_api::ArrivalView;
 use rumormill_api::demo::gossip::Topic;
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
-use rumormill_api::{ArrivalView, StatusView};
 use rumormill_core::store::ChangeCause;
 use rumormill_core::{LimiterConfig, Status, Strategy};
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ impl Visitor {
 
     fn set(&mut self, key: &str, value: Value) {
         let command = Command::Set { key: key.into(), value: value.into() };
-        self.dashboard.send(&Outgoing::Command(Request { id: 1, command }));
+        self.dashboard.send(&Outgoing::Command(Request::new(1, command)));
     }
 
     fn settings(&self) -> Vec<(Strategy, LimiterConfig)> {
@@ -299,9 +299,7 @@ fn deleted_key_is_not_labelled_as_a_write() {
     visitor.set("k", json!(1));
     visitor.dashboard.wait(6);
     assert_eq!(visitor.scene().legend[0].text, "write to k");
-    visitor
-        .dashboard
-        .send(&Outgoing::Command(Request { id: 2, command: Command::Delete { key: "k".into() } }));
+    visitor.dashboard.send(&Outgoing::Command(Request::new(2, Command::Delete { key: "k".into() })));
     visitor.dashboard.wait(6);
     assert_eq!(visitor.scene().legend[0].text, "deleted or expired: k");
 }
@@ -375,7 +373,8 @@ fn secret_is_not_drawn_and_a_lost_connection_leaves_nodes_unknown() {
 /// Returns the view of `n00`, which has this version, in a cluster in which the last node has written a key.
 fn cluster(node_count: usize, version: &str) -> View {
     let others = (1..node_count).map(|index| member(&format!("n{index:02}"), Status::Alive));
-    let status = StatusView { version: version.to_owned(), ..status("n00", 1) };
+    let mut status = status("n00", 1);
+    status.version = version.to_owned();
     let mut view = View::default();
     view.apply(snapshot(1, status, others.chain([own("n00")]).collect()), 0);
     view.events.add_facts(&[change(1, "k", ChangeCause::Write, &format!("n{:02}", node_count - 1), 1)]);

@@ -1,5 +1,5 @@
 use super::*;
-use crate::live::fixtures::{entry, status};
+use crate::live::fixtures::{changed, entry, status};
 use rumormill_api::exact::{Reply, ServerMessage};
 use serde_json::json;
 
@@ -19,7 +19,8 @@ fn holding(entry: EntryView) -> View {
 
 #[test]
 fn edited_value_keeps_its_remaining_ttl() {
-    let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
+    let mut lease = entry("lease", 1);
+    lease.expires_us = Some(90_000_000);
     let draft = Draft::editing(&lease, 0);
     let view = holding(lease);
     assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
@@ -36,7 +37,8 @@ fn edited_value_keeps_its_remaining_ttl() {
 
 #[test]
 fn ttl_added_or_removed_by_another_client_is_a_conflict() {
-    let views = [None, Some(90_000_000)].map(|expires_us| EntryView { expires_us, ..entry("k", 1) });
+    let views = [None, Some(90_000_000)]
+        .map(|expires_us| changed(entry("k", 1), |view| view.expires_us = expires_us));
     for (before, now) in [(0, 1), (1, 0)] {
         let mut draft = Draft::editing(&views[before], 0);
         let view = holding(views[now].clone());
@@ -49,7 +51,9 @@ fn ttl_added_or_removed_by_another_client_is_a_conflict() {
 
 #[test]
 fn editing_a_multi_value_register_resolves_its_conflict() {
-    let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]).into(), ..entry("k", 0) };
+    let mut conflict = entry("k", 0);
+    conflict.kind = Kind::MultiValue;
+    conflict.value = json!(["a", "b"]).into();
     let command = Draft::editing(&conflict, 0).command(&holding(conflict));
     assert_eq!(command, Ok(Command::Put { key: "k".to_owned(), value: json!("a").into() }));
 }
@@ -57,7 +61,8 @@ fn editing_a_multi_value_register_resolves_its_conflict() {
 #[test]
 fn long_json_is_indented_for_editing_and_written_unchanged() {
     let value: Json = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 }).into();
-    let entry = EntryView { value: value.clone(), ..entry("k", 0) };
+    let mut entry = entry("k", 0);
+    entry.value = value.clone();
     let mut draft = Draft::editing(&entry, 0);
     assert!(draft.content.contains("\n  \"port\": 8080\n"), "{}", draft.content);
     assert_eq!(draft.command(&holding(entry)), Ok(Command::Set { key: "k".to_owned(), value }));
@@ -65,7 +70,7 @@ fn long_json_is_indented_for_editing_and_written_unchanged() {
 
 #[test]
 fn typo_does_not_replace_json_with_a_string() {
-    let view = holding(EntryView { value: json!({"id": 1}).into(), ..entry("k", 0) });
+    let view = holding(changed(entry("k", 0), |view| view.value = json!({"id": 1}).into()));
     let set = |key: &str, content| {
         let mut draft = draft(Operation::Set, "", content);
         draft.set_key(key.to_owned(), &view);
@@ -82,7 +87,7 @@ fn hint_describes_the_value_that_will_be_written() {
     assert!(set("", " ").starts_with("A value is a string or JSON"));
     assert_eq!(set("k", ""), "Will be saved as an empty string.");
     assert!(set("k", "1.10").starts_with("Will be saved as the number 1.1 "));
-    let counter = holding(EntryView { kind: Kind::Counter, ..entry("k", 1) });
+    let counter = holding(changed(entry("k", 1), |view| view.kind = Kind::Counter));
     assert_eq!(
         [Operation::Set, Operation::Increment]
             .map(|operation| draft(operation, "k", "7").kind_mismatch(&counter).is_some()),
@@ -142,7 +147,7 @@ fn retyping_the_key_does_not_hide_a_conflict() {
 
 #[test]
 fn concurrent_change_is_reported_before_it_is_overwritten() {
-    let reads = |text: &str| holding(EntryView { value: json!(text).into(), ..entry("color ", 0) });
+    let reads = |text: &str| holding(changed(entry("color ", 0), |view| view.value = json!(text).into()));
     let view = reads("green");
     let mut draft = draft(Operation::Set, "", "red");
     draft.set_key("color ".to_owned(), &reads("blue"));
@@ -169,7 +174,7 @@ fn string_is_edited_as_text_and_keeps_its_type() {
         ("a\r\nb\n", r#""a\r\nb\n""#),
     ] {
         let value: Json = json!(stored).into();
-        let mut draft = Draft::editing(&EntryView { value: value.clone(), ..entry("k", 0) }, 0);
+        let mut draft = Draft::editing(&changed(entry("k", 0), |view| view.value = value.clone()), 0);
         assert_eq!(draft.content, shown);
         for switch in [Draft::switch_to_json, Draft::switch_to_text] {
             switch(&mut draft);

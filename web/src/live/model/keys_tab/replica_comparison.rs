@@ -79,7 +79,8 @@ mod tests {
     #[test]
     fn member_without_an_address_or_a_report_is_not_counted_as_missing_the_key() {
         let mut view = View::default();
-        let site = MemberView { address: None, ..member("b", Status::Alive) };
+        let mut site = member("b", Status::Alive);
+        site.address = None;
         view.apply(snapshot(1, status("a", 5), vec![own("a"), site]), 1_000);
         let summary = Replicas::new("k".to_owned()).summary(&view);
         assert_eq!(summary, "1 of 1 checked nodes has this version; 1 cannot be queried");

@@ -237,7 +237,8 @@ mod tests {
         let mut view = View::default();
         assert_eq!(handoff(&view), None);
         let tuning = Tuning { strategy: Strategy::Plumtree, fanout: 3, ..Tuning::default() };
-        let status = rumormill_api::StatusView { tuning, ..status("a", 1) };
+        let mut status = status("a", 1);
+        status.tuning = tuning;
         let members = vec![own("a"), member("b", Status::Alive), member("d", Status::Down)];
         view.apply(snapshot(5_000_000, status, members), 1_000);
         let text =

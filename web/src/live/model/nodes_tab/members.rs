@@ -449,7 +449,8 @@ mod tests {
 
     #[test]
     fn waiting_time_grows_only_while_connected_and_report_age_always() {
-        let waiting = MemberView { unanswered_ms: Some(400), ..reported("b", 5, 9_500_000) };
+        let mut waiting = reported("b", 5, 9_500_000);
+        waiting.unanswered_ms = Some(400);
         let mut view = view(vec![own("a"), waiting]);
         let at = |view: &View, now_ms| {
             let row = rows(view, now_ms).remove(1);

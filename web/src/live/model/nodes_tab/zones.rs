@@ -48,16 +48,16 @@ pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{id, member, own, snapshot, status};
+    use crate::live::fixtures::{changed, id, member, own, snapshot, status};
     use crate::live::graph::input::tree_of_strategy;
     use crate::live::model::nodes_tab::members::rows;
-    use rumormill_api::MemberView;
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
     fn zone_round_trip_time_uses_only_alive_members() {
-        let far =
-            |name, status| MemberView { tags: [("zone".into(), "us".into())].into(), ..member(name, status) };
+        let far = |name, status| {
+            changed(member(name, status), |view| view.tags = [("zone".into(), "us".into())].into())
+        };
         let mut view = View::default();
         view.apply(
             snapshot(1, status("a", 1), vec![own("a"), far("b", Status::Down), far("c", Status::Alive)]),

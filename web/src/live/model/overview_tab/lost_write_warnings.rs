@@ -74,8 +74,7 @@ impl Write {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{change, entry, member, own, status, writer};
-    use rumormill_api::exact::EntryView;
+    use crate::live::fixtures::{change, changed, entry, member, own, status, writer};
     use rumormill_api::exact::ServerMessage;
     use rumormill_api::{FactList, MemberView, StatusView};
     use rumormill_core::Generation;
@@ -83,10 +82,11 @@ mod tests {
 
     /// Returns a snapshot with the given keys, each paired with its write timestamp in microseconds.
     fn holding(status: StatusView, a: MemberView, keys: &[(&str, u64)]) -> ServerMessage {
-        let entries = keys.iter().map(|(key, us)| EntryView {
-            stamp_us: Some(*us),
-            version: us.to_string(),
-            ..entry(key, 0)
+        let entries = keys.iter().map(|(key, us)| {
+            changed(entry(key, 0), |view| {
+                view.stamp_us = Some(*us);
+                view.version = us.to_string();
+            })
         });
         ServerMessage::Snapshot {
             at_us: 9,
@@ -113,7 +113,8 @@ mod tests {
 
     /// Switches to `b`, on which `port` has been overwritten.
     fn fail_over(view: &mut View, status_of_a: Status, generation_of_a: u64) {
-        let a = MemberView { generation: Generation(generation_of_a), ..member("a", status_of_a) };
+        let mut a = member("a", status_of_a);
+        a.generation = Generation(generation_of_a);
         view.apply(holding(status("b", 1), a, &[("old", 1), ("deleted", 2), ("port", 20)]), 1_000);
     }
 

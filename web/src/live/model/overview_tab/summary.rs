@@ -242,18 +242,19 @@ pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
 mod tests {
     use super::*;
     use crate::live::fixtures::{
-        drifted_inventory, failed_rollouts, id, instance, member, own, reported, snapshot, status,
+        changed, drifted_inventory, failed_rollouts, id, instance, member, own, reported, snapshot, status,
     };
     use crate::live::model::nodes_tab::members::rows;
     use crate::live::model::sources::queries::Report;
-    use rumormill_api::{InstanceView, MemberView, demo};
+    use rumormill_api::{InstanceView, demo};
     use rumormill_core::{Health as Check, Status};
 
     /// Returns a view of `a`, a closed browser tab, and `others`.
     fn view(others: &[(&str, Status)], instances: Vec<InstanceView>) -> View {
-        let tab = MemberView { address: None, ..member("tab", Status::Down) };
+        let mut tab = member("tab", Status::Down);
+        tab.address = None;
         let others =
-            others.iter().map(|(name, status)| MemberView { status: *status, ..reported(name, 5, 0) });
+            others.iter().map(|(name, status)| changed(reported(name, 5, 0), |view| view.status = *status));
         let mut view = View::default();
         view.apply(snapshot(1, status("a", 5), others.chain([own("a"), tab]).collect()), 1_000);
         view.queries.instances = Some(instances);

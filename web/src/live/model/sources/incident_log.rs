@@ -4,7 +4,7 @@
 //! members with the longest uptime fill these gaps. Members that were unreachable supply the other side of a partition.
 
 use crate::live::model::sources::incidents::{self, is_absence_of, is_ongoing};
-use rumormill_api::ExtendedIncident;
+use rumormill_api::IncidentView;
 use rumormill_api::causes::Record;
 use rumormill_api::incidents::KEPT_MAX;
 use rumormill_core::{NodeId, sort::sort_by};
@@ -42,7 +42,7 @@ pub struct IncidentLog {
 
 impl IncidentLog {
     /// Stores the incidents that `witness` has recorded.
-    pub fn record(&mut self, source: Source, witness: NodeId, incidents: Vec<ExtendedIncident>) {
+    pub fn record(&mut self, source: Source, witness: NodeId, incidents: Vec<IncidentView>) {
         let records: Vec<_> =
             incidents.into_iter().map(|incident| Record::new(incident, witness.clone())).collect();
         for record in records.iter().filter(|record| record.is_reconnection()) {

@@ -1,25 +1,18 @@
 use super::*;
-use crate::live::fixtures::{id, snapshot, status};
+use crate::live::fixtures::{changed, id, snapshot, status};
 use crate::live::model::sources::incidents::is_instant;
 use crate::live::model::state::View;
+use rumormill_api::IncidentView;
 use rumormill_api::causes::NODE_LOST;
-use rumormill_api::{Extended, IncidentView};
 use rumormill_core::Generation;
 
 /// Returns an incident in which `node` is in `state` for the given span of seconds, and then changes to
 /// `then`. If `then` is empty, the incident is ongoing.
 fn member(node: &str, state: &str, (since_s, until_s): (u64, u64), then: &str) -> IncidentView {
-    IncidentView {
-        node: id(node),
-        generation: Generation(1),
-        service: None,
-        state: state.into(),
-        reason: String::new(),
-        since_us: since_s * 1_000_000,
-        began_earlier: false,
-        until_us: (!then.is_empty()).then_some(until_s * 1_000_000),
-        then: (!then.is_empty()).then(|| then.into()),
-    }
+    let mut incident = IncidentView::new(id(node), Generation(1), state.into(), since_s * 1_000_000);
+    incident.until_us = (!then.is_empty()).then_some(until_s * 1_000_000);
+    incident.then = (!then.is_empty()).then(|| then.into());
+    incident
 }
 
 fn down(node: &str, span: (u64, u64), then: &str) -> IncidentView {
@@ -28,15 +21,15 @@ fn down(node: &str, span: (u64, u64), then: &str) -> IncidentView {
 
 /// Returns an incident in which the service `db` on node `c` is down.
 fn db(span: (u64, u64), then: &str) -> IncidentView {
-    IncidentView { service: Some("db".into()), ..down("c", span, then) }
+    let mut incident = down("c", span, then);
+    incident.service = Some("db".into());
+    incident
 }
 
 fn late(incident: IncidentView) -> IncidentView {
-    IncidentView { began_earlier: true, ..incident }
-}
-
-fn extended(incidents: &[IncidentView]) -> Vec<ExtendedIncident> {
-    incidents.iter().map(|view| Extended::new(view.clone(), Default::default())).collect()
+    let mut incident = incident;
+    incident.began_earlier = true;
+    incident
 }
 
 /// Combines the incident records of the connected node `a` and the members `b` and `w`, in that order.
@@ -44,7 +37,7 @@ fn combined(responses: &[&[IncidentView]]) -> IncidentLog {
     let mut log = IncidentLog::default();
     let sources = [(Source::Connected, "a"), (Source::Oldest, "b"), (Source::SecondOldest, "w")];
     for ((source, witness), incidents) in sources.into_iter().zip(responses) {
-        log.record(source, id(witness), extended(incidents));
+        log.record(source, id(witness), incidents.to_vec());
     }
     log
 }
@@ -79,7 +72,7 @@ fn records() -> Vec<IncidentView> {
         }
     }
     let next_generation =
-        |record: &IncidentView| IncidentView { generation: Generation(2), ..record.clone() };
+        |record: &IncidentView| changed(record.clone(), |view| view.generation = Generation(2));
     let others = records.iter().flat_map(|record| [late(record.clone()), next_generation(record)]);
     others.chain(records.clone()).collect()
 }
@@ -145,7 +138,7 @@ fn one_returned_member_is_queried_for_each_outage() {
     let mut log = combined(&[&own]);
     assert_eq!(log.reconnected_members(&["c", "d", "e", "f"].map(id).each_ref()), ["c", "f"].map(id));
     assert_eq!(log.reconnected_members(&[&id("d")]), [id("d")]);
-    log.record(Source::Returned, id("c"), extended(&[down("a", (2, 9), "alive")]));
+    log.record(Source::Returned, id("c"), vec![down("a", (2, 9), "alive")]);
     assert_eq!(log.all.len(), own.len());
     assert_eq!(log.for_another_node().reconnections.len(), 4);
 }
@@ -178,7 +171,7 @@ fn separate_incidents_from_one_witness_stay_separate() {
     let expected = ["a saw c: Instance down, 1 s, up", "a saw c: Instance down, 2 s, up"];
     check(&[&twice, &twice], &expected);
     let mut log = combined(&[&twice]);
-    log.record(Source::Oldest, id("a"), extended(&twice));
+    log.record(Source::Oldest, id("a"), twice.to_vec());
     assert_eq!(log.all.len(), 2, "records from the same node in two roles are deduplicated");
 }
 
@@ -203,7 +196,8 @@ fn service_outage_is_one_line_even_if_a_witness_repeatedly_lost_contact() {
 
 #[test]
 fn outage_before_a_restart_does_not_replace_the_outage_after_it() {
-    let after = IncidentView { generation: Generation(2), ..late(db((30, 54), "up")) };
+    let mut after = late(db((30, 54), "up"));
+    after.generation = Generation(2);
     check(
         &[&[after], &[db((26, 31), "restarted")]],
         &["b saw c: Instance down, 5 s, restarted", "a saw c: Instance down, at least 24 s, up"],
@@ -277,5 +271,5 @@ fn oldest_members_supply_incidents_from_before_the_observed_node_started() {
     ];
     check(&[&own, &oldest, &next], &expected);
     let log = combined(&[&own, &oldest]);
-    assert_eq!(log.of_member(&id("c")), Some(&Record::new(extended(&oldest).remove(0), id("b"))));
+    assert_eq!(log.of_member(&id("c")), Some(&Record::new(oldest[0].clone(), id("b"))));
 }

@@ -181,7 +181,7 @@ pub fn span_with_error(us: u64, error_us: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{id, member, writer};
+    use crate::live::fixtures::{changed, id, member, writer};
     use rumormill_core::{Status, Writer};
 
     fn arrived(at_us: u64, from: Option<&str>, ahead_us: i64) -> Result<ArrivalView, String> {
@@ -207,8 +207,9 @@ mod tests {
         let measure = |writer_started_ms: u64| {
             let writer = Writer { node: id("a"), generation: Generation(1 << WRITER_RANDOM_BITS | 9) };
             let mut propagation = Propagation::new("k".into(), WriteId { writer, sequence: 1 }, false, 0);
-            let members = [("a", writer_started_ms), ("b", 2), ("c", 50_000)]
-                .map(|(name, ms)| MemberView { generation: Generation(ms), ..member(name, Status::Alive) });
+            let members = [("a", writer_started_ms), ("b", 2), ("c", 50_000)].map(|(name, ms)| {
+                changed(member(name, Status::Alive), |view| view.generation = Generation(ms))
+            });
             propagation.note_generations(&members.each_ref());
             propagation.record(id("a"), arrived(9_000.max(writer_started_ms * 1_000), None, 0));
             propagation.record(id("b"), arrived(9_500, Some("a"), 0));

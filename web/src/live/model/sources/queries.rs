@@ -14,8 +14,8 @@ use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
-    ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
-    MemberView, OutboundPeerView, PeerQuery, SeenView, StoreView, SyncView,
+    ArrivalRequest, CapacityView, DiskView, FactList, IncidentList, InstanceList, InstanceView, MemberView,
+    OutboundPeerView, PeerQuery, SeenView, StoreView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
@@ -351,10 +351,10 @@ impl Queries {
         let members: Vec<NodeId> = self.unconfigured.drain(..count).collect();
         let request = |at: NodeId| {
             let id = self.register(Query::Configure(at.clone()), now_ms);
-            Outgoing::Command(Request {
+            Outgoing::Command(Request::new(
                 id,
-                command: Command::Configure { at, changes: self.config_changes.clone() },
-            })
+                Command::Configure { at, changes: self.config_changes.clone() },
+            ))
         };
         members.into_iter().map(request).collect()
     }
@@ -390,7 +390,7 @@ impl Queries {
                 }
             }
             Query::Incidents(source, member) => {
-                if let Ok(ExtendedIncidentList { incidents, maintenance, deployments, .. }) = parse(value) {
+                if let Ok(IncidentList { incidents, maintenance, deployments, .. }) = parse(value) {
                     if source == Source::Connected {
                         self.maintenance = maintenance;
                         self.inventory.on_incidents(deployments);
@@ -470,7 +470,7 @@ impl Queries {
             Query::Sample(member) => return Some(Outgoing::Sample(self.gossip.sample_request(id, member))),
             Query::Configure(_) => return None,
         };
-        Some(Outgoing::Command(Request { id, command: Command::Query { at, query } }))
+        Some(Outgoing::Command(Request::new(id, Command::Query { at, query })))
     }
 
     /// Assigns an ID to a query, and abandons any pending instance of it.

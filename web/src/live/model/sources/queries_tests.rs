@@ -22,7 +22,7 @@ fn small() -> View {
 /// Returns the due queries of the kinds that `name` selects, as pairs of request ID and member.
 fn due(view: &mut View, demand: Demand<'_>, now_ms: u64, name: &str) -> Vec<(u64, String)> {
     let describe = |request| match request {
-        Outgoing::Command(Request { id, command: Command::Query { at, query } }) => {
+        Outgoing::Command(Request { id, command: Command::Query { at, query }, .. }) => {
             (id, at, format!("{query:?}"))
         }
         Outgoing::Arrival(request) => (request.id, request.at, "Arrival".to_owned()),

@@ -184,7 +184,11 @@ mod tests {
     use super::*;
 
     fn sent(messages: u64) -> Totals {
-        Totals { sent_messages: messages, sent_bytes: messages * 100, tokens: Some(7), ..Totals::default() }
+        let mut totals = Totals::default();
+        totals.sent_messages = messages;
+        totals.sent_bytes = messages * 100;
+        totals.tokens = Some(7);
+        totals
     }
 
     fn shown(series: &RateSeries) -> Vec<Option<u64>> {

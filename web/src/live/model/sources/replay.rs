@@ -5,43 +5,19 @@
 use crate::format::counted;
 use crate::protocol::recording_summary::Incident;
 use crate::worker::recording::file::{HeaderExtension, NodeFacts, extended_lines};
-use rumormill_api::{FactList, PastView};
+use rumormill_api::PastView;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Instant, NodeId, TraceEvent, TraceRecord};
-use serde::de::Error;
-use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
 
 /// Time to wait for the members' traces, in milliseconds. It exceeds the node's own query timeout.
 const TIMEOUT_MS: u64 = 10_000;
 
-/// A member's reply to the query `past`.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Past {
-    view: PastView,
-    /// `None` if the member's version does not record facts.
-    facts: Option<FactList>,
-}
-
-// Both parts read raw JSON values, which `#[serde(flatten)]` does not support.
-impl<'de> Deserialize<'de> for Past {
-    fn deserialize<D: Deserializer<'de>>(reply: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        struct Extension {
-            facts: Option<FactList>,
-        }
-        let reply = Box::<RawValue>::deserialize(reply)?;
-        let Extension { facts } = serde_json::from_str(reply.get()).map_err(D::Error::custom)?;
-        Ok(Self { view: serde_json::from_str(reply.get()).map_err(D::Error::custom)?, facts })
-    }
-}
-
 /// Collects the members' traces as their responses arrive.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Gathering {
-    replies: Map<NodeId, Option<Result<Past, String>>>,
+    replies: Map<NodeId, Option<Result<PastView, String>>>,
     since_ms: u64,
 }
 
@@ -52,7 +28,7 @@ impl Gathering {
     }
 
     /// Records a member's trace, or the error if the query failed.
-    pub fn take(&mut self, member: NodeId, past: Result<Past, String>) {
+    pub fn take(&mut self, member: NodeId, past: Result<PastView, String>) {
         self.replies.insert(member, Some(past));
     }
 
@@ -86,11 +62,11 @@ impl Gathering {
     ) -> Result<String, String> {
         let replies =
             self.replies.iter().filter_map(|(member, past)| Some((member, past.as_ref()?.as_ref().ok()?)));
-        let replies: Vec<(&NodeId, &Past)> = replies.collect();
+        let replies: Vec<(&NodeId, &PastView)> = replies.collect();
         let mut records: Vec<TraceRecord> = Vec::new();
         let mut all_facts = Vec::new();
-        for &(member, Past { view: past, facts }) in &replies {
-            if let Some(mut facts) = facts.clone() {
+        for &(member, past) in &replies {
+            if let Some(mut facts) = past.facts.clone() {
                 facts.evicted_us = facts.evicted_us.map(|us| past.here_us(us));
                 for record in &mut facts.records {
                     record.at = Instant::from_micros(past.here_us(record.at.as_micros()));
@@ -199,10 +175,10 @@ mod tests {
         Event::Member { id: id(of), incarnation, status: Status::Down, was: Some(Status::Suspect) }
     }
 
-    /// Parses a reply that has the JSON fields `extension` in addition to those of `view`.
-    fn reply(view: &PastView, extension: &str) -> Past {
+    /// Parses a reply that has the JSON fields `fields` in addition to those of `view`.
+    fn reply(view: &PastView, fields: &str) -> PastView {
         let mut json = serde_json::to_string(view).expect("the view is serialisable");
-        json.insert_str(json.len() - 1, extension);
+        json.insert_str(json.len() - 1, fields);
         serde_json::from_str(&json).expect("a valid reply")
     }
 
@@ -230,14 +206,15 @@ mod tests {
             record("n1", 3_000, turned_down("n2")),
         ];
         let mut gathering = Gathering::new([id("n1"), id("n2"), id("n3")], 0);
-        let own = PastView { members, records, ahead_us: Some(0), within_us: 0 };
+        let mut own = PastView::default();
+        own.members = members;
+        own.records = records;
+        own.ahead_us = Some(0);
         gathering.take(id("n1"), Ok(reply(&own, "")));
-        let late = PastView {
-            members: Vec::new(),
-            records: vec![record("n3", 902_500, Event::Round { number: 7 })],
-            ahead_us: Some(900_000),
-            within_us: 10,
-        };
+        let mut late = PastView::default();
+        late.records = vec![record("n3", 902_500, Event::Round { number: 7 })];
+        late.ahead_us = Some(900_000);
+        late.within_us = 10;
         let applied = r#"{"applied":{"writer":{"node":"n1","generation":1},"first":1,"last":2,"from":"n1"}}"#;
         let facts =
             format!(r#","facts":{{"records":[{{"at":902400,"fact":{applied}}}],"evicted_us":900100}}"#);
@@ -277,7 +254,11 @@ mod tests {
         let down = Event::LinkDown { peer: Some(id("n2")), code: None, reason: Cow::Borrowed("gone") };
         let records = vec![record("n1", 1_000, up), record("n1", 2_000, down)];
         let members = vec![fixtures::member("n2", Status::Alive)];
-        let past = PastView { members, records, ahead_us: Some(500), within_us: 600 };
+        let mut past = PastView::default();
+        past.members = members;
+        past.records = records;
+        past.ahead_us = Some(500);
+        past.within_us = 600;
         assert!(initial_records(&id("n1"), &past).contains(&past.records[0]));
     }
 

@@ -69,7 +69,7 @@ impl Requests {
             at_ms: now_ms,
             outcome: Outcome::Pending,
         });
-        Request { id, command }
+        Request::new(id, command)
     }
 
     /// Applies a response. It is ignored unless a request with this ID is pending.
@@ -124,15 +124,7 @@ mod tests {
     }
 
     fn entry() -> EntryView {
-        EntryView {
-            key: "visits".to_owned(),
-            kind: Kind::Counter,
-            value: json!(1).into(),
-            author: None,
-            stamp_us: None,
-            expires_us: None,
-            version: String::new(),
-        }
+        EntryView::new("visits".to_owned(), Kind::Counter, json!(1).into())
     }
 
     #[test]
@@ -163,7 +155,9 @@ mod tests {
     #[test]
     fn removal_is_reported_as_failed_if_the_element_remains() {
         let mut requests = Requests::default();
-        let set = EntryView { kind: Kind::Set, value: json!(["tea"]).into(), ..entry() };
+        let mut set = entry();
+        set.kind = Kind::Set;
+        set.value = json!(["tea"]).into();
         let id = requests.add(Command::Remove { key: set.key.clone(), element: json!("tea").into() }, 0).id;
         requests.on_reply(id, Reply::Done(set), 1);
         assert!(requests.iter().all(|request| matches!(request.outcome, Outcome::Rejected(_))));

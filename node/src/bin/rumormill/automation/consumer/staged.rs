@@ -223,13 +223,5 @@ impl Consumer for Registration {
 }
 
 fn to_entry(staged: StagedValue) -> EntryView {
-    EntryView {
-        key: staged.key,
-        kind: Kind::Register,
-        value: staged.value,
-        author: None,
-        stamp_us: None,
-        expires_us: None,
-        version: String::new(),
-    }
+    EntryView::new(staged.key, Kind::Register, staged.value)
 }

@@ -14,7 +14,7 @@ use crate::support::terminal::Progress;
 use anyhow::bail;
 use rumormill_agent::backup::{BackupKey, RestoreOptions, RestoreReport};
 use rumormill_api::rollouts::AbortedRollouts;
-use rumormill_api::{ExtendedStatus, SyncView};
+use rumormill_api::{StatusView, SyncView};
 use rumormill_node::SyncState;
 use rumormill_node::client::Client;
 use serde_json::json;
@@ -41,12 +41,12 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     // Prompts and reports would otherwise share a line with the progress.
     drop(progress);
     // Only --force gets here with such a node. A dry run changes nothing.
-    if status.extension.sync.as_ref().is_some_and(|sync| sync.state != SyncState::Synced) && !args.dry_run {
+    if status.sync.as_ref().is_some_and(|sync| sync.state != SyncState::Synced) && !args.dry_run {
         let accepted = client.send::<SyncView>(Method::POST, "sync/accept-loss", None::<&()>).await;
         accepted.map_err(explain_client_error)?;
     }
     let is_import = args.import || source.is_consul_export;
-    let is_scoped = status.extension.scope.is_some();
+    let is_scoped = status.scope.is_some();
     if is_scoped && !is_import {
         eprintln!(
             "note: a scoped token restores as --import does, and holds back no node; rebuild a cluster with another token"
@@ -86,8 +86,8 @@ fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
 }
 
 /// Explains what happens to the data of a cluster that this node joins only after the restore.
-fn warn_of_later_join(status: &ExtendedStatus, options: RestoreOptions) {
-    let Some(sync) = &status.extension.sync else { return };
+fn warn_of_later_join(status: &StatusView, options: RestoreOptions) {
+    let Some(sync) = &status.sync else { return };
     let has_not_met_cluster = sync.may_lack_data || sync.awaits_cluster;
     if !options.is_import {
         if has_not_met_cluster {

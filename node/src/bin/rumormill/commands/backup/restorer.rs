@@ -15,12 +15,12 @@ use rumormill_agent::backup::{
 use rumormill_agent::chunks::ChunkHash;
 use rumormill_agent::reserved::is_reserved;
 use rumormill_agent::write::Condition;
+use rumormill_api::KeyList;
 use rumormill_api::exact::{Json, SetBody, SetChange};
-use rumormill_api::http::KeyPage;
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
 use rumormill_api::restores::{AS_WRITTEN_HEADER, AppendBody, RestoreStart};
 use rumormill_api::rollouts::AbortedRollouts;
-use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind};
+use rumormill_api::{CounterBody, RevokeBody, SetKind};
 use rumormill_node::archive::Chunks;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use serde::Serialize;
@@ -200,7 +200,7 @@ impl RestoreTarget for Restorer<'_> {
         }
         // Only a listing returns all kinds of a key.
         if key.has_several_kinds() {
-            let mut page: KeyPage<StoredEntry> =
+            let mut page: KeyList<StoredEntry> =
                 self.client.get(&format!("keys?prefix={}&limit=1", query_value(name))).await?;
             page.keys.retain(|entry| entry.key == name);
             return Ok(page.keys);
@@ -226,23 +226,21 @@ impl RestoreTarget for Restorer<'_> {
         let path = |collection: &str| format!("{collection}/{}", key_path(key));
         match step {
             RestoreStep::Revoke(token) => {
-                let body = RevokeBody { token: token.to_string() };
+                let body = RevokeBody::new(token.to_string());
                 self.send(Method::POST, "revocations", Condition::Always, Some(&body)).await
             }
             RestoreStep::Delete(condition) => {
                 self.send(Method::DELETE, &path("keys"), condition, None::<&()>).await
             }
             RestoreStep::Set { value, is_binary, ttl_ms, condition } => {
-                let mut body = Extended::new(
-                    SetBody { value, ttl_ms, kind: SetKind::Register },
-                    EntryExtension::default(),
-                );
-                body.extension.binary = is_binary;
+                let mut body = SetBody::new(value);
+                body.ttl_ms = ttl_ms;
+                body.binary = is_binary;
                 self.send(Method::PUT, &path("keys"), condition, Some(&body)).await
             }
             RestoreStep::PutAll { values, condition } => {
-                let body =
-                    SetBody { value: Json(to_raw_value(&values)?), ttl_ms: None, kind: SetKind::Conflict };
+                let mut body = SetBody::new(Json(to_raw_value(&values)?));
+                body.kind = SetKind::Conflict;
                 self.send(Method::PUT, &path("keys"), condition, Some(&body)).await
             }
             RestoreStep::Append { kind, values, offset } => {

@@ -5,7 +5,7 @@ use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::abbreviate;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
-use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView, SyncView};
+use rumormill_api::{IncidentList, InstanceView, MemberList, StatusView, SyncView};
 use rumormill_core::Status;
 use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError};
@@ -58,7 +58,7 @@ async fn describe_open_incidents(
     lacks_data: bool,
 ) -> Result<Vec<String>, ClientError> {
     let instances = client.instances().await?;
-    let mut list: ExtendedIncidentList = client.get("incidents").await?;
+    let mut list: IncidentList = client.get("incidents").await?;
     let deployments = mem::take(&mut list.deployments);
     let mut lines: Vec<String> = fetch_open_incident_groups(client, status, &instances, list)
         .await?
@@ -131,7 +131,7 @@ async fn fetch_open_incident_groups(
     client: &Client,
     status: &StatusView,
     instances: &[InstanceView],
-    list: ExtendedIncidentList,
+    list: IncidentList,
 ) -> Result<Vec<Group>, ClientError> {
     let members: MemberList = client.get("members").await?;
     let members: Vec<_> = members.members.iter().collect();

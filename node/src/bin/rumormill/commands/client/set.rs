@@ -6,7 +6,6 @@ use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use rumormill_api::exact::{Json, SetBody};
-use rumormill_api::{EntryExtension, Extended, SetKind};
 use rumormill_node::client::key_path;
 use serde_json::Value;
 use serde_json::value::to_raw_value;
@@ -33,9 +32,9 @@ pub(super) async fn run(args: &SetArgs) -> anyhow::Result<()> {
     let SetArgs { key, target, .. } = args;
     let source = Source::of(args)?;
     let value = if args.bytes { source.read_bytes()? } else { source.read_text(args.value_json)? };
-    let body = SetBody { value: value.json, ttl_ms: args.ttl_ms, kind: SetKind::Register };
-    let mut body = Extended::new(body, EntryExtension::default());
-    body.extension.binary = args.bytes;
+    let mut body = SetBody::new(value.json);
+    body.ttl_ms = args.ttl_ms;
+    body.binary = args.bytes;
     let path = format!("keys/{}", key_path(key));
     let mut entry: BTreeMap<String, Json> =
         client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain_client_error)?;

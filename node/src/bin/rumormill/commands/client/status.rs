@@ -6,8 +6,8 @@ use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{print, replace_control_characters};
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::{
-    CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, OutboundPeerView, Protection,
-    StatusExtension, StatusView, StoreView, SyncView,
+    CapacityLevel, CapacityView, DiskView, DnsView, OutboundPeerView, Protection, StatusView, StoreView,
+    SyncView,
 };
 use rumormill_node::SyncState;
 use rumormill_node::trust::RENEW_BEFORE;
@@ -21,28 +21,27 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct StatusWithDns {
         #[serde(flatten)]
-        status: ExtendedStatus,
+        status: StatusView,
         #[serde(skip_serializing_if = "Option::is_none")]
         dns: Option<DnsView>,
     }
     let client = client(target)?;
-    let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
+    let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
     // A node without a DNS server does not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
         return print_json(&StatusWithDns { status, dns });
     }
-    let ExtendedStatus { base: status, extension, .. } = status;
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
     let store = &status.store;
     let totals = &status.totals;
-    let (entries, capacity) = match &extension.scope {
+    let (entries, capacity) = match &status.scope {
         Some(scope) => (
             "unknown number of".to_owned(),
             format!("not reported to a token that is limited to '{}'", scope.join("', '")),
         ),
-        None => (store.keys.to_string(), describe_capacity(store, extension.capacity.as_ref())),
+        None => (store.keys.to_string(), describe_capacity(store, status.capacity.as_ref())),
     };
     let rows = [
         ("node", status.node.to_string()),
@@ -54,10 +53,10 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("capacity", capacity),
         (
             "sync",
-            extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
+            status.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
         ),
         ("repair", describe_repair(store)),
-        ("disk", describe_disk(status.disk.as_ref(), &extension)),
+        ("disk", describe_disk(&status)),
         ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
         ("received", format!("{} messages, {} bytes", totals.received_messages, totals.received_bytes)),
         ("limiter", describe_limiter(totals.tokens, totals.throttled)),
@@ -70,19 +69,16 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let client = client.accepting_partial_data(true);
-    let incidents = incidents::incident_lines(&client, &status, extension.sync.as_ref()).await;
-    let rows = incidents
-        .into_iter()
-        .map(|line| ("incident", line))
-        .chain(connection_warnings(&extension))
-        .chain(rows);
-    let rows = rows.chain(extension.leaves.map(|count| ("leaves", format!("{count} connected"))));
-    let rows = rows.chain(extension.outbound_peers.iter().map(|site| ("site", describe_site(site))));
+    let incidents = incidents::incident_lines(&client, &status, status.sync.as_ref()).await;
+    let rows =
+        incidents.into_iter().map(|line| ("incident", line)).chain(connection_warnings(&status)).chain(rows);
+    let rows = rows.chain(status.leaves.map(|count| ("leaves", format!("{count} connected"))));
+    let rows = rows.chain(status.outbound_peers.iter().map(|site| ("site", describe_site(site))));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
 /// Returns the rows for misconfigurations, for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
-fn connection_warnings(status: &StatusExtension) -> Vec<(&'static str, String)> {
+fn connection_warnings(status: &StatusView) -> Vec<(&'static str, String)> {
     let mut rows = Vec::new();
     for warning in &status.warnings {
         rows.push(("WARNING", replace_control_characters(warning)));
@@ -152,10 +148,11 @@ fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> Stri
     format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
 }
 
-fn describe_disk(disk: Option<&DiskView>, extension: &StatusExtension) -> String {
+fn describe_disk(status: &StatusView) -> String {
+    let disk = status.disk.as_ref();
     match disk {
         None => "none; data is kept in memory only".to_owned(),
-        Some(_) if extension.disk_stalled => {
+        Some(_) if status.disk_stalled => {
             "STALLED: recent changes are only in memory; check the disk".to_owned()
         }
         Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),

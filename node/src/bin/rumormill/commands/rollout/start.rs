@@ -3,12 +3,13 @@
 use super::{describe, diff, follow};
 use crate::args::{RolloutStartArgs, parse};
 use crate::support::advice::with_flags;
-use crate::support::connect::{client, count_with_noun, decode_entry, explain_client_error, print_json};
+use crate::support::connect::{client, count_with_noun, explain_client_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
 use anyhow::{anyhow, bail};
+use rumormill_api::exact::EntryView;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{RolloutRequest, RolloutStart};
 use rumormill_api::shell::operand;
@@ -83,8 +84,8 @@ async fn dry_run_request(client: &Client, args: &RolloutStartArgs) -> anyhow::Re
 /// Returns the encoding that a flag selects, or else that of the current value, which the consumers expect.
 async fn choose_encoding(client: &Client, args: &RolloutStartArgs) -> anyhow::Result<Encoding> {
     let key = &args.key;
-    let (current, is_binary) = match client.get(&format!("keys/{}", key_path(key))).await {
-        Ok(entry) => decode_entry(&entry)?,
+    let current: EntryView = match client.get(&format!("keys/{}", key_path(key))).await {
+        Ok(entry) => entry,
         Err(ClientError::Refused(problem)) if problem.status == 404 => {
             return Err(ExitError::not_found(format!(
                 "'{key}' has no value that a rollout could revert to; create it with `rumormill set`"
@@ -96,7 +97,7 @@ async fn choose_encoding(client: &Client, args: &RolloutStartArgs) -> anyhow::Re
         Encoding::String
     } else if args.value_json {
         Encoding::Json
-    } else if args.as_bytes || is_binary {
+    } else if args.as_bytes || current.binary {
         Encoding::Bytes
     } else if current.value.0.get().starts_with('"') {
         Encoding::String

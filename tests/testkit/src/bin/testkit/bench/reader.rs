@@ -55,8 +55,9 @@ impl<'a> Reader<'a> {
     pub(crate) fn observe(&self, queries: &[Value]) -> Result<WebSocket<TcpStream>> {
         let mut socket = self.open_socket("/observe", rumormill_api::OBSERVE_SUBPROTOCOL)?;
         for (id, query) in (0..).zip(queries) {
-            let command = serde_json::from_value(json!({ "query": { "at": "n0", "query": query } }))?;
-            let request = rumormill_api::Request { id, command };
+            let command: rumormill_api::Command =
+                serde_json::from_value(json!({ "query": { "at": "n0", "query": query } }))?;
+            let request = rumormill_api::Request::new(id, command);
             socket.send(Message::text(serde_json::to_string(&request)?))?;
         }
         Ok(socket)

@@ -2,8 +2,8 @@ use super::*;
 use crate::live::fixtures::{id, instance, member, own, snapshot, status};
 use crate::live::model::overview_tab::summary::groups;
 use crate::live::model::sources::incident_log::Source;
+use rumormill_api::IncidentView;
 use rumormill_api::incidents::KEPT_MAX;
-use rumormill_api::{Extended, ExtendedIncident, IncidentExtension, IncidentView};
 use rumormill_core::{Generation, Health, Status};
 use std::ops::Range;
 
@@ -11,24 +11,16 @@ const SECOND_US: u64 = 1_000_000;
 const NOW_US: u64 = 4_000 * SECOND_US;
 
 /// Returns a resolved failure of `shop` on a node. The period is in seconds.
-fn failure(node: &str, period: Range<u64>, was_down: bool) -> ExtendedIncident {
-    let view = IncidentView {
-        node: id(node),
-        generation: Generation(3),
-        service: Some("shop".to_owned()),
-        state: "down".to_owned(),
-        reason: String::new(),
-        since_us: period.start * SECOND_US,
-        began_earlier: false,
-        until_us: Some(period.end * SECOND_US),
-        then: Some("up".to_owned()),
-    };
-    let mut extension = IncidentExtension::default();
-    extension.down_services.extend(was_down.then(|| "shop".to_owned()));
-    Extended::new(view, extension)
+fn failure(node: &str, period: Range<u64>, was_down: bool) -> IncidentView {
+    let mut view = IncidentView::new(id(node), Generation(3), "down".to_owned(), period.start * SECOND_US);
+    view.service = Some("shop".to_owned());
+    view.until_us = Some(period.end * SECOND_US);
+    view.then = Some("up".to_owned());
+    view.down_services.extend(was_down.then(|| "shop".to_owned()));
+    view
 }
 
-fn lanes_of(health: [Health; 2], incidents: Option<Vec<ExtendedIncident>>) -> Vec<Lane> {
+fn lanes_of(health: [Health; 2], incidents: Option<Vec<IncidentView>>) -> Vec<Lane> {
     let mut view = View::default();
     view.apply(snapshot(1, status("a", 1), vec![own("a"), member("b", Status::Alive)]), 0);
     view.queries.instances = Some(vec![instance("a", "shop", health[0]), instance("b", "shop", health[1])]);
