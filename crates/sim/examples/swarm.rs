@@ -5,14 +5,14 @@
 //! Prints one line per failure. If a directory is given, each failing scenario is also shrunk and written to
 //! a file that `rumormill sim run` can replay.
 
-use rumormill_sim::{ExtendedScenario, check_extended_until_settled, shrink, swarm};
+use rumormill_sim::{Scenario, check_until_settled, shrink, swarm};
 use std::process::ExitCode;
 use std::time::Instant;
 
 const USAGE: &str = "usage: swarm A..B [--large | --cuts | --rollouts] [DIRECTORY]";
 
 /// Generates the scenario for a seed.
-type Draw = fn(u64) -> ExtendedScenario;
+type Draw = fn(u64) -> Scenario;
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1);
@@ -25,10 +25,10 @@ fn main() -> ExitCode {
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let chosen: Option<(Draw, u64)> = match flags[..] {
         _ if directories.len() > 1 => None,
-        [] => Some((swarm::extended_scenario, 5_000)),
-        ["--large"] => Some((|seed| swarm::large_scenario(seed).into(), 50)),
+        [] => Some((swarm::infrastructure_scenario, 5_000)),
+        ["--large"] => Some((swarm::large_scenario, 50)),
         ["--rollouts"] => Some((swarm::rollout_scenario, 5_000)),
-        ["--cuts"] => Some((|seed| swarm::cut_scenario(seed).into(), 200)),
+        ["--cuts"] => Some((swarm::cut_scenario, 200)),
         _ => None,
     };
     let Some((draw, progress_interval)) = chosen else {
@@ -45,17 +45,17 @@ fn main() -> ExitCode {
             println!("{} seeds, {failed} failed, {:?}", seed - first, started.elapsed());
         }
         let scenario = draw(seed);
-        let checked = check_extended_until_settled(&scenario).expect("generated scenarios are valid");
+        let checked = check_until_settled(&scenario).expect("generated scenarios are valid");
         events += checked.events;
         settled += u64::from(checked.settled);
         let Some(violation) = checked.violation else { continue };
         failed += 1;
         println!("seed {seed}: {violation}");
         if let Some(directory) = directory {
-            let smaller = shrink::shrink_extended(&scenario, shrink::RUNS_MAX);
-            let scenario = smaller.map_or(scenario, |(smaller, _)| smaller);
+            let smaller = shrink::shrink(&scenario, shrink::RUNS_MAX);
+            let scenario = smaller.map_or(scenario, |smaller| smaller.scenario);
             let text = serde_json::to_string_pretty(&scenario).expect("scenarios are serializable");
-            let path = format!("{directory}/{}.json", scenario.base.name);
+            let path = format!("{directory}/{}.json", scenario.name);
             if let Err(error) = std::fs::write(&path, text) {
                 eprintln!("{path}: {error}");
                 return ExitCode::FAILURE;

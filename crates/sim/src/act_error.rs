@@ -42,6 +42,9 @@ pub enum ActError {
     /// The service to withdraw does not exist.
     #[error("node {1} has no service '{0}': publish it first")]
     NoSuchService(String, u32),
+    /// The rollout step is not possible in the current state.
+    #[error("{0}")]
+    Rollout(&'static str),
     /// The store rejected the write.
     #[error(transparent)]
     Write(#[from] WriteError),

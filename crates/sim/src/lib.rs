@@ -57,17 +57,14 @@ pub mod tables;
 #[doc(hidden)]
 pub mod nightly;
 
-pub use checkers::{
-    Checked, Property, Violation, check, check_extended, check_extended_until_settled, check_on,
-    check_until_settled,
-};
+pub use checkers::{Checked, Property, Violation, check, check_on, check_until_settled};
 #[doc(hidden)]
 pub use failures::{FailuresConfig, FailuresResult};
 pub use latency::Latency;
 pub use machine::MachineView;
 pub use scenario::{
-    Act, Condition, Defect, ExtendedScenario, Network, RolloutRule, RolloutStep, Scenario, ScenarioError,
-    ServiceBehaviour, Start, StartOptions, Symptom, Timed, TimedCondition,
+    Act, Defect, Network, RolloutRule, RolloutStep, Scenario, ScenarioError, ServiceBehaviour, Start,
+    StartOptions, Symptom, Timed,
 };
 #[doc(hidden)]
 pub use scenarios::trace_hash_of;

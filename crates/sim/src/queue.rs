@@ -30,8 +30,6 @@ pub(crate) enum Scheduled {
     Toggle { schedule: u32 },
     /// An action of the scenario is due.
     Act { index: u32 },
-    /// A condition of the scenario is due.
-    Condition { index: u32 },
     /// The shared processor is free for the next node.
     Cpu,
     /// A timer of a modelled machine fires.
@@ -86,8 +84,7 @@ pub(crate) enum CloseCause {
 /// same instant. `Sim::apply` uses the same order, so a recorded scenario reproduces interactive actions
 /// exactly.
 const RANK_EVENT: u8 = 0;
-const RANK_CONDITION: u8 = 1;
-const RANK_ACT: u8 = 2;
+const RANK_ACT: u8 = 1;
 
 /// Length of the periods into which the queue divides the future, in microseconds.
 const PERIOD_US: u64 = 1_024;
@@ -116,7 +113,6 @@ impl EventQueue {
     pub(crate) fn push(&mut self, at: Instant, what: Scheduled) {
         let rank = match what {
             Scheduled::Act { .. } => RANK_ACT,
-            Scheduled::Condition { .. } => RANK_CONDITION,
             _ => RANK_EVENT,
         };
         self.last_insertion_number += 1;
@@ -151,12 +147,6 @@ impl EventQueue {
             self.current = entries.into();
         }
         Some((entry.at, entry.what))
-    }
-
-    /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
-    pub(crate) fn next_time_unless_act(&self) -> Option<Instant> {
-        let entry = self.current.front()?;
-        (entry.rank != RANK_ACT).then_some(entry.at)
     }
 }
 

@@ -3,8 +3,8 @@
 //! The shrinker removes actions and nodes, resets network conditions and settings to their defaults, and
 //! shortens the run, as long as the same property is still violated. Shrinking is deterministic.
 
-use crate::checkers::{Violation, check, check_extended};
-use crate::scenario::{Act, ExtendedScenario, Network, Scenario, Start};
+use crate::checkers::{Violation, check};
+use crate::scenario::{Act, Defect, Network, RolloutStep, Scenario, Start};
 use rumormill_core::{Duration, Tuning};
 
 /// Default limit on the number of simulations used to shrink one scenario. It is intended to reduce a
@@ -28,38 +28,6 @@ pub fn shrink(scenario: &Scenario, runs_max: u32) -> Option<Shrunken> {
     shrink_with(scenario, runs_max, |scenario| check(scenario).ok()?.violation)
 }
 
-/// Like [`shrink`], for a scenario with conditions. Returns the smallest failing scenario and its violation.
-pub fn shrink_extended(scenario: &ExtendedScenario, runs_max: u32) -> Option<(ExtendedScenario, Violation)> {
-    let find = |scenario: &ExtendedScenario| check_extended(scenario).ok()?.violation;
-    let mut best = scenario.clone();
-    let mut runs_left = runs_max;
-    loop {
-        let before = best.clone();
-        // A candidate that lacks a node of a remaining condition is invalid, and is therefore rejected.
-        let find_in_base = |base: &Scenario| {
-            find(&ExtendedScenario { base: base.clone(), conditions: before.conditions.clone() })
-        };
-        let reserved_runs = (best.conditions.len() as u32).min(runs_left / 2);
-        let shrunken = shrink_with(&best.base, runs_left - reserved_runs, find_in_base)?;
-        runs_left = runs_left.saturating_sub(shrunken.runs + reserved_runs);
-        best.base = shrunken.scenario;
-        let mut violation = shrunken.violation;
-        for index in (0..best.conditions.len()).rev().take(reserved_runs as usize) {
-            let mut candidate = best.clone();
-            candidate.conditions.remove(index);
-            if let Some(found) = find(&candidate)
-                && found.is_same_kind(&violation)
-            {
-                best = candidate;
-                violation = found;
-            }
-        }
-        if best.conditions == before.conditions || runs_left == 0 {
-            return Some((best, violation));
-        }
-    }
-}
-
 /// Like [`shrink`], but uses `find` to detect violations.
 fn shrink_with(
     scenario: &Scenario,
@@ -67,13 +35,10 @@ fn shrink_with(
     find: impl Fn(&Scenario) -> Option<Violation>,
 ) -> Option<Shrunken> {
     let violation = find(scenario)?;
-    let mut shrinker = Shrinker {
-        smallest_failing: scenario.clone(),
-        violation,
-        run_count: 1,
-        runs_max,
-        find_violation: find,
-    };
+    // Shortening the gaps between actions needs them in order. A stable sort keeps the run.
+    let mut smallest_failing = scenario.clone();
+    smallest_failing.acts.sort_by_key(|timed| timed.at_us);
+    let mut shrinker = Shrinker { smallest_failing, violation, run_count: 1, runs_max, find_violation: find };
     loop {
         let before = shrinker.smallest_failing.clone();
         shrinker.try_ending_at_violation();
@@ -241,7 +206,10 @@ fn renumber_for_removed_node(act: &mut Act, removed: u32) -> bool {
         groups.iter_mut().for_each(|group| group.retain(|node| *node != removed));
         groups.retain(|group| !group.is_empty());
     }
-    if let Act::Churn { nodes, .. } = act {
+    if let Act::Churn { nodes, .. }
+    | Act::Nat { nodes }
+    | Act::Rollout(RolloutStep::Deploy { nodes, .. } | RolloutStep::Defect(Defect { nodes, .. })) = act
+    {
         let all = nodes.is_empty();
         nodes.retain(|node| *node != removed);
         if nodes.is_empty() && !all {
@@ -305,6 +273,13 @@ mod tests {
             (
                 Act::Partition { groups: vec![vec![2], vec![1, 2, 3]] },
                 Some(Act::Partition { groups: vec![vec![1, 2]] }),
+            ),
+            (Act::Nat { nodes: vec![1, 2, 3] }, Some(Act::Nat { nodes: vec![1, 2] })),
+            (Act::Nat { nodes: vec![2] }, None),
+            (Act::ForgetLinks { node: 0, peer: Some(2) }, None),
+            (
+                Act::Rollout(RolloutStep::FailMarks { node: 3 }),
+                Some(Act::Rollout(RolloutStep::FailMarks { node: 2 })),
             ),
             (Act::Heal, Some(Act::Heal)),
         ] {

@@ -6,7 +6,6 @@ use crate::packed::{pack, unpack};
 use crate::protocol::TimedOperation;
 use crate::route;
 use crate::setup::Setup;
-use rumormill_sim::scenario::ACTS_MAX;
 use serde::{Deserialize, Serialize};
 
 /// The version of the link format. Increment it when the encoding of [`Recipe`] or `Operation` changes. A
@@ -33,6 +32,9 @@ const IN_FILE: &str = "#/lab?";
 
 /// The names of the URL query parameters that encode a shared simulation run.
 const NAMES: [&str; 4] = ["v", "run", "acts", "t"];
+
+/// Maximum number of operations in a link, far more than an interactive session produces.
+const OPERATIONS_MAX: usize = 10_000;
 
 /// The initial conditions of a simulation run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,11 +80,11 @@ pub fn write(shared: &Shared) -> Result<String, String> {
             seconds(AT_US_MAX)
         ));
     }
-    if acts.len() > ACTS_MAX {
+    if acts.len() > OPERATIONS_MAX {
         return Err(format!(
             "The run has {} actions, but links are limited to {}.",
             group(acts.len() as u64),
-            group(ACTS_MAX as u64)
+            group(OPERATIONS_MAX as u64)
         ));
     }
     let run = pack(recipe, RECIPE_BYTES_MAX)
@@ -143,7 +145,7 @@ fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     })?;
     let mut lost = Vec::new();
     let read: Option<Vec<TimedOperation>> = acts.and_then(|acts| unpack(acts, ACTS_BYTES_MAX));
-    let read = read.filter(|acts| acts.len() <= ACTS_MAX);
+    let read = read.filter(|acts| acts.len() <= OPERATIONS_MAX);
     if read.is_none() {
         lost.push("The link's actions are corrupt or truncated, so the cluster opens without them.");
     }
@@ -290,7 +292,7 @@ mod tests {
     fn link_at_limits_round_trips_and_larger_is_rejected() {
         let mut most = shared();
         most.at_us = AT_US_MAX;
-        most.acts = vec![TimedOperation::new(9_500_000, Operation::Crash(3)); ACTS_MAX];
+        most.acts = vec![TimedOperation::new(9_500_000, Operation::Crash(3)); OPERATIONS_MAX];
         let opened = Opened { shared: most.clone(), damage_note: String::new() };
         assert_eq!(read(&written(&most)), Some(Ok(opened)));
         let refusal = |shared: &Shared| write(shared).expect_err("the run exceeds a limit");

@@ -2,7 +2,7 @@
 
 use crate::protocol::service;
 use rumormill_core::{Duration, Tuning};
-use rumormill_sim::{Act, Condition, Latency, Network};
+use rumormill_sim::{Act, Latency, Network};
 use serde::{Deserialize, Serialize};
 
 /// A write, fault or settings change that the user or a script applies to the simulated cluster. Append new
@@ -132,12 +132,6 @@ impl TimedOperation {
     }
 }
 
-/// An operation in the simulator's terms.
-pub(crate) enum SimInput {
-    Act(Act),
-    Conditions(Vec<Condition>),
-}
-
 /// The latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
 /// 100 ms between nodes.
 const BETWEEN_US: u64 = 300_000;
@@ -148,20 +142,16 @@ pub fn even_zones(count: u32, nodes: u32) -> Operation {
     Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
 }
 
-/// Converts an operation to a simulator input. `groups` gives, for each node, its side of the network
+/// Converts an operation to simulator actions. `groups` gives, for each node, its side of the network
 /// partition after the operation.
-pub(crate) fn to_sim_input(operation: &Operation, groups: &[u8]) -> SimInput {
+pub(crate) fn to_acts(operation: &Operation, groups: &[u8]) -> Vec<Act> {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
     let act = match operation {
-        Operation::DeployService => return SimInput::Conditions(service::deployment()),
-        Operation::RollOut { node, value } => {
-            return SimInput::Conditions(vec![service::rollout(*node, value)]);
-        }
-        Operation::Nat(node) => return SimInput::Conditions(vec![Condition::Nat { nodes: vec![*node] }]),
-        Operation::RemoveNat(node) => return SimInput::Conditions(vec![Condition::Public { node: *node }]),
-        Operation::OutboundOnly(node) => {
-            return SimInput::Conditions(vec![Condition::OutboundOnly { node: *node }]);
-        }
+        Operation::DeployService => return service::deployment(),
+        Operation::RollOut { node, value } => service::rollout(*node, value),
+        Operation::Nat(node) => Act::Nat { nodes: vec![*node] },
+        Operation::RemoveNat(node) => Act::Public { node: *node },
+        Operation::OutboundOnly(node) => Act::OutboundOnly { node: *node },
         Operation::Write { node, key, value } => {
             Act::Set { node: *node, key: key.clone(), value: json(value) }
         }
@@ -198,7 +188,7 @@ pub(crate) fn to_sim_input(operation: &Operation, groups: &[u8]) -> SimInput {
         Operation::Tune(tuning) => Act::Tune(*tuning),
         Operation::Network(network) => Act::Network(*network),
     };
-    SimInput::Act(act)
+    vec![act]
 }
 
 /// Returns a short label for `operation`, such as "crash n07". It labels the operation in the chart, and

@@ -1,7 +1,7 @@
 //! The simulated service on which the Lab demonstrates rollouts, and its state in a frame.
 
 use rumormill_core::Duration;
-use rumormill_sim::{Condition, Defect, RolloutStep, Symptom};
+use rumormill_sim::{Act, Defect, RolloutStep, Symptom};
 use serde::{Deserialize, Serialize};
 
 /// The key that configures the service.
@@ -39,8 +39,8 @@ pub struct ConfigChange {
     pub broken_max: u32,
 }
 
-/// Returns the conditions that start the service and its consumer on all machines.
-pub(super) fn deployment() -> Vec<Condition> {
+/// Returns the actions that start the service and its consumer on all machines.
+pub(super) fn deployment() -> Vec<Act> {
     let defect = RolloutStep::Defect(Defect::new(BAD_PREFIX, Symptom::FailsChecks, Duration::from_secs(0)));
     let deploy = RolloutStep::Deploy {
         nodes: Vec::new(),
@@ -48,12 +48,12 @@ pub(super) fn deployment() -> Vec<Condition> {
         command_us: RELOAD_TIME,
         check_us: CHECK_INTERVAL,
     };
-    vec![Condition::Rollout(defect), Condition::Rollout(deploy)]
+    vec![Act::Rollout(defect), Act::Rollout(deploy)]
 }
 
-/// Returns the condition that starts a rollout of a string on `node`.
-pub(super) fn rollout(node: u32, value: &str) -> Condition {
-    Condition::Rollout(RolloutStep::Start {
+/// Returns the action that starts a rollout of a string on `node`.
+pub(super) fn rollout(node: u32, value: &str) -> Act {
+    Act::Rollout(RolloutStep::Start {
         node,
         key: CONFIG_KEY.to_owned(),
         value: value.into(),

@@ -2,14 +2,14 @@
 //! checkers cannot see a broken broadcast, because anti-entropy hides it.
 //!
 //! The check applies to the hybrid strategy on a lossless network, as long as the only actions are writes,
-//! zones and pauses. It tracks a write if no other write is in transit, the member lists have been stable for
+//! zones, pauses and `outbound-only`. It tracks a write if no other write is in transit, the member lists have been stable for
 //! a few rounds, and all responsive nodes have noticed the paused ones.
 //!
 //! [`Property`] is released and cannot gain a variant, so violations are reported as
 //! [`Property::Convergence`].
 
 use super::{CheckContext, Checker, Property};
-use crate::scenario::{Act, Condition, ExtendedScenario, Network, Scenario};
+use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, State, Status, Strategy};
@@ -42,12 +42,10 @@ pub(super) struct BroadcastChecker {
 }
 
 impl BroadcastChecker {
-    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
-        let Scenario { tuning, network, nodes, .. } = scenario.base;
-        let mut conditions = scenario.conditions.iter().map(|timed| &timed.condition);
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let Scenario { tuning, network, nodes, .. } = *scenario;
         Self {
             is_applicable: tuning.strategy == Strategy::Hybrid
-                && conditions.all(|condition| matches!(condition, Condition::OutboundOnly { .. }))
                 && [LimiterConfig::Unlimited, LimiterConfig::default()].contains(&tuning.limiter)
                 && network == Network { latency: network.latency, ..Network::default() },
             node_count: nodes,
@@ -121,7 +119,7 @@ impl Checker for BroadcastChecker {
         }
         self.record_disturbance(now);
         match act {
-            Act::Pause { .. } => {}
+            Act::Pause { .. } | Act::OutboundOnly { .. } => {}
             Act::Zones { sizes, latency } => {
                 self.has_zones = true;
                 self.latency_max = self.latency_max.max(latency.longest());

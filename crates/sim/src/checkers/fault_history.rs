@@ -4,7 +4,7 @@
 use super::bounds::{Bounds, suspicion_timeout_max};
 use super::met_members::MetMembers;
 use crate::latency::Latency;
-use crate::scenario::{Act, Condition, Network, Scenario, TimedCondition};
+use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, Instant, LimiterConfig, Tuning};
@@ -148,6 +148,7 @@ impl FaultHistory {
                 | Act::Zones { .. }
                 | Act::Distances { .. }
                 | Act::Move { .. }
+                | Act::SharedCpu { .. }
         );
         let is_benign = match act {
             Act::Tune(tuning) => are_probes_answered_in_time(tuning, &self.network),
@@ -157,7 +158,11 @@ impl FaultHistory {
         self.loses_frames_only_by_cuts &= is_benign
             || matches!(
                 act,
-                Act::Partition { .. } | Act::CutLink { .. } | Act::CutOneWay { .. } | Act::Flap { .. }
+                Act::Partition { .. }
+                    | Act::CutLink { .. }
+                    | Act::CutOneWay { .. }
+                    | Act::Flap { .. }
+                    | Act::OutboundOnly { .. }
             );
         match act {
             Act::Tune(tuning) => {
@@ -198,14 +203,6 @@ impl FaultHistory {
         }
     }
 
-    /// Records a scheduled condition at the start of the run.
-    pub(crate) fn record_scheduled_condition(&mut self, timed: &TimedCondition) {
-        self.mark_disturbed_until(Instant::ZERO + timed.at_us);
-        self.has_only_stops_and_restarts = false;
-        self.loses_frames_only_by_cuts &= matches!(timed.condition, Condition::OutboundOnly { .. });
-        self.is_timing_unpredictable |= matches!(timed.condition, Condition::SharedCpu { .. });
-    }
-
     /// Treats the cluster as disturbed until `at`, so that the convergence deadlines start no earlier.
     pub(crate) fn mark_disturbed_until(&mut self, at: Instant) {
         self.last_disturbed_at = self.last_disturbed_at.max(at);
@@ -239,7 +236,7 @@ impl FaultHistory {
     /// Returns the time of the last disturbance and the deadlines that count from it. Returns `None` while a
     /// fault is active, or if convergence is not guaranteed.
     pub(crate) fn convergence_deadlines(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
-        if sim.has_cuts() || !self.paused_nodes.is_empty() || !sim.conditions_allow_convergence() {
+        if sim.has_cuts() || !self.paused_nodes.is_empty() || !sim.infrastructure_allows_convergence() {
             return None;
         }
         // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed

@@ -2,7 +2,7 @@
 //! limiter's implementation.
 
 use super::{CheckContext, Checker, Property};
-use crate::scenario::{Act, Condition, ExtendedScenario};
+use crate::scenario::Act;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId, Status};
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,23 +75,6 @@ impl Limit {
             outbound_only_nodes: BTreeSet::new(),
             leaving_peers_by_node: BTreeMap::new(),
         }
-    }
-
-    pub(super) fn rate_limit_checker_for(scenario: &ExtendedScenario) -> Self {
-        let mut limit = Self::new(scenario.base.tuning.limiter);
-        for timed in &scenario.conditions {
-            match timed.condition {
-                Condition::OutboundOnly { node } => {
-                    limit.outbound_only_nodes.insert(scenario.base.node_id(node));
-                }
-                // The delay of a settings change on a shared processor has no bound.
-                Condition::SharedCpu { .. } => {
-                    limit.queued_inputs_handled_by = Instant::from_micros(u64::MAX)
-                }
-                _ => {}
-            }
-        }
-        limit
     }
 
     /// Returns the number of tokens that a node can have taken before the messages that they pay for: one for rumors
@@ -257,6 +240,11 @@ impl Checker for Limit {
                 self.has_clock_skew = true;
                 self.change(LimiterConfig::Unlimited, now);
             }
+            Act::OutboundOnly { node } => {
+                self.outbound_only_nodes.insert(context.sim.node(*node).id.clone());
+            }
+            // The delay of a settings change on a shared processor has no bound.
+            Act::SharedCpu { .. } => self.queued_inputs_handled_by = Instant::from_micros(u64::MAX),
             _ => {}
         }
     }

@@ -34,7 +34,7 @@ mod survived;
 mod synced;
 
 pub use bounds::Bounds;
-pub use run::{Checked, check, check_extended, check_extended_until_settled, check_on, check_until_settled};
+pub use run::{Checked, check, check_on, check_until_settled};
 #[doc(hidden)]
 pub use run::{TracedRun, check_and_trace};
 

@@ -28,7 +28,7 @@ use super::synced::FirstSyncChecker;
 use super::{CheckContext, Checker, Property, Violation};
 use crate::disk::{self, Storage};
 use crate::machine::MachineEvent;
-use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Timed};
+use crate::scenario::{Act, Scenario, ScenarioError, Timed};
 use crate::sim::{Sim, StuckTimer, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::hash::StateHash;
@@ -67,17 +67,7 @@ pub struct Checked {
 
 /// Runs a scenario until its end or the first violation. Returns an error if the scenario is invalid.
 pub fn check(scenario: &Scenario) -> Result<Checked, ScenarioError> {
-    check_extended(&scenario.clone().into())
-}
-
-/// Like [`check`], for a scenario with conditions.
-pub fn check_extended(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
     Ok(CheckedRun::new(scenario, disk::honest)?.run_to_result(false))
-}
-
-/// Like [`check_until_settled`], for a scenario with conditions.
-pub fn check_extended_until_settled(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
-    Ok(CheckedRun::new(scenario, disk::honest)?.run_to_result(true))
 }
 
 /// Like [`check`], but stops early once all properties have held for several rounds after the last action.
@@ -90,7 +80,7 @@ pub fn check_until_settled(scenario: &Scenario) -> Result<Checked, ScenarioError
 
 /// Like [`check_until_settled`], but uses `storage` to recover data after power failures.
 pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, ScenarioError> {
-    Ok(CheckedRun::new(&scenario.clone().into(), storage)?.run_to_result(true))
+    Ok(CheckedRun::new(scenario, storage)?.run_to_result(true))
 }
 
 /// The result of [`check_and_trace`].
@@ -104,13 +94,13 @@ pub struct TracedRun {
     pub sim: Sim,
 }
 
-/// Like [`check_extended`], but also hashes the trace, and passes each record to `on_record`. After a violation, the run continues
+/// Like [`check`], but also hashes the trace, and passes each record to `on_record`. After a violation, the run continues
 /// without checkers.
 ///
 /// This function is internal, and is not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn check_and_trace(
-    scenario: &ExtendedScenario,
+    scenario: &Scenario,
     on_record: &mut dyn FnMut(&TraceRecord),
 ) -> Result<TracedRun, ScenarioError> {
     let mut run = CheckedRun::new(scenario, disk::honest)?;
@@ -142,46 +132,22 @@ struct CheckedRun<'a> {
 }
 
 impl CheckedRun<'_> {
-    fn new(extended: &ExtendedScenario, storage: Storage) -> Result<Self, ScenarioError> {
-        extended.check()?;
-        let scenario = &extended.base;
-        let mut acts = scenario.acts.clone();
+    fn new(scenario: &Scenario, storage: Storage) -> Result<Self, ScenarioError> {
+        scenario.check()?;
+        let mut without_acts = scenario.clone();
+        let mut acts = std::mem::take(&mut without_acts.acts);
         acts.sort_by_key(|timed| timed.at_us);
-        // The clock actions with which the run begins stay in the scenario, so that the simulator applies them
-        // before the nodes do anything.
-        let at_start = |timed: &&Timed| {
-            timed.at_us.is_zero() && matches!(timed.act, Act::Clock { .. } | Act::Drift { .. })
-        };
-        let clock_count = acts.iter().take_while(at_start).count();
-        let clocks: Vec<Timed> = acts.drain(..clock_count).collect();
-        let mut fault_history = FaultHistory::new(scenario);
-        extended.conditions.iter().for_each(|timed| fault_history.record_scheduled_condition(timed));
-        let mut checkers = cluster_checkers(extended);
-        checkers.extend(super::rollouts::rollout_checkers(extended));
-        let storage = extended.has_power_cuts().then_some(storage);
-        let mut without_acts = extended.clone();
-        without_acts.base.acts.clone_from(&clocks);
-        let mut sim = Sim::with_storage(without_acts, storage)?;
-        let ledger = WriteLedger::new(scenario.nodes);
-        for timed in &clocks {
-            fault_history.on_act(&timed.act, Instant::ZERO);
-            let context = CheckContext {
-                sim: &sim,
-                ledger: &ledger,
-                fault_history: &fault_history,
-                model_mismatches: &[],
-                assumes_deadlines_passed: false,
-            };
-            checkers.iter_mut().for_each(|checker| checker.on_act(&timed.act, &context));
-        }
+        let mut checkers = cluster_checkers(scenario);
+        checkers.extend(super::rollouts::rollout_checkers(scenario));
+        let mut sim = Sim::with_storage(without_acts, scenario.has_power_cuts().then_some(storage))?;
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         Ok(Self {
             on_record: None,
             ends_at: Instant::ZERO + scenario.until_us,
             next_check_at: Instant::ZERO + CHECK_INTERVAL,
-            ledger,
-            fault_history,
+            ledger: WriteLedger::new(scenario.nodes),
+            fault_history: FaultHistory::new(scenario),
             checkers,
             last_checked_store_versions: vec![None; scenario.nodes as usize],
             last_restart_with_data_at: None,
@@ -240,12 +206,11 @@ impl CheckedRun<'_> {
 
     /// Runs the part of the scenario that follows a violation.
     fn finish_unchecked(&mut self) {
-        while let Some(Timed { at_us, act }) = self.remaining_acts.next()
-            && Instant::ZERO + at_us <= self.ends_at
+        while let Some(timed) = self.remaining_acts.next()
+            && Instant::ZERO + timed.at_us <= self.ends_at
         {
-            self.run_unchecked_until(Instant::ZERO + at_us);
-            // A refused action has no effect.
-            let _ = self.sim.apply(act);
+            self.run_unchecked_until(Instant::ZERO + timed.at_us);
+            self.sim.apply_scheduled(&timed);
         }
         self.run_unchecked_until(self.ends_at);
     }
@@ -330,10 +295,11 @@ impl CheckedRun<'_> {
 
     /// Applies the next action of the scenario.
     fn apply_next_act(&mut self) -> Result<(), Violation> {
-        let Some(Timed { act, .. }) = self.remaining_acts.next() else { return Ok(()) };
-        let before = self.ledger.capture_pending_write(&act, &self.sim);
-        let done = self.sim.apply(act.clone()).is_ok();
-        self.fault_history.on_act(&act, self.sim.now());
+        let Some(timed) = self.remaining_acts.next() else { return Ok(()) };
+        let act = &timed.act;
+        let before = self.ledger.capture_pending_write(act, &self.sim);
+        let done = self.sim.apply_scheduled(&timed);
+        self.fault_history.on_act(act, self.sim.now());
         if let Act::Network(_) = act {
             // Frames sent under the previous network conditions keep their arrival times and delay later
             // frames. The convergence deadlines therefore start only when the last of them has arrived.
@@ -347,9 +313,9 @@ impl CheckedRun<'_> {
             model_mismatches: &[],
             assumes_deadlines_passed: false,
         };
-        self.checkers.iter_mut().for_each(|checker| checker.on_act(&act, &context));
+        self.checkers.iter_mut().for_each(|checker| checker.on_act(act, &context));
         if let (Some(before), true) = (before, done) {
-            let outcome = self.ledger.record_accepted_writes(before, &act, &self.sim);
+            let outcome = self.ledger.record_accepted_writes(before, act, &self.sim);
             outcome.map_err(|what| self.new_violation(Property::Backwards, what))?;
         }
         self.check_new_records()
@@ -485,9 +451,9 @@ fn may_change_seen_writes(record: &TraceRecord) -> bool {
     }
 }
 
-fn cluster_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
+fn cluster_checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
     vec![
-        Box::new(Limit::rate_limit_checker_for(scenario)),
+        Box::new(Limit::new(scenario.tuning.limiter)),
         Box::new(MemberRegressionChecker::default()),
         Box::new(FirstSyncChecker::default()),
         Box::new(SizeLimitChecker),
@@ -527,8 +493,8 @@ mod tests {
             tuning: Tuning { strategy: Strategy::Tree, arity: 1, ..expected.tuning },
             ..expected.clone()
         };
-        let mut run = CheckedRun::new(&actual.clone().into(), disk::honest).expect("the scenario is valid");
-        run.checkers = vec![Box::new(BroadcastChecker::new(&expected.into()))];
+        let mut run = CheckedRun::new(&actual, disk::honest).expect("the scenario is valid");
+        run.checkers = vec![Box::new(BroadcastChecker::new(&expected))];
         run.sim.set_hashing(true);
         let violation = run.run_to_result(false).violation.expect("the chain is too long");
         assert!(violation.at_us < Duration::from_secs(20));
@@ -547,8 +513,8 @@ mod tests {
         let outcome = |expected: &Scenario, strategy| {
             let tuning = Tuning { strategy, arity: 1, ..expected.tuning };
             let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
-            let mut run = CheckedRun::new(&actual.into(), disk::honest).expect("the scenario is valid");
-            run.checkers = vec![Box::new(BroadcastChecker::new(&expected.clone().into()))];
+            let mut run = CheckedRun::new(&actual, disk::honest).expect("the scenario is valid");
+            run.checkers = vec![Box::new(BroadcastChecker::new(expected))];
             run.run_to_result(true).violation.map_or(String::new(), |violation| violation.what)
         };
         let is_missed = |seed: &u64| {

@@ -1,7 +1,7 @@
 //! Actions that can be applied to a cluster: client writes, faults and recoveries. This module defines and
 //! validates them, and `sim::acts` executes them.
 
-use super::{Network, ScenarioError};
+use super::{Network, RolloutStep, ScenarioError};
 use crate::latency::Latency;
 use rumormill_core::Duration;
 use rumormill_core::config::Tuning;
@@ -284,6 +284,73 @@ pub enum Act {
         /// Latency added to each frame to or from the node, in microseconds. 0 restores the normal latency.
         away_us: Duration,
     },
+    /// Makes all nodes share one processor, on which they take turns. Zero costs remove that limit.
+    SharedCpu {
+        /// Processor time for sending or receiving a message, and for waking a process, in microseconds.
+        message_us: Duration,
+        /// Processor time for each end of a new link, in microseconds.
+        handshake_us: Duration,
+    },
+    /// Puts nodes behind one NAT router. They can dial each other and public nodes, but no other node can dial them.
+    /// The links that other nodes have dialled break.
+    Nat {
+        /// The nodes of the site.
+        nodes: Vec<u32>,
+    },
+    /// Lets all nodes dial a node again.
+    Public {
+        /// The node.
+        node: u32,
+    },
+    /// Makes the network silently drop all frames on the present links of a node that leave its site, as a router does
+    /// that has lost its mappings.
+    ForgetMappings {
+        /// The node.
+        node: u32,
+    },
+    /// Makes a node outbound-only. A running node restarts with its data.
+    OutboundOnly {
+        /// The node.
+        node: u32,
+    },
+    /// Changes the modelled services, or gives a rollout command.
+    Rollout(RolloutStep),
+    /// Limits the bandwidth that all links of a node share. Frames queue in a buffer without a limit, so that their sender
+    /// notices no backpressure.
+    Uplink {
+        /// The node.
+        node: u32,
+        /// The rate towards the node, or 0 for no limit.
+        down_bytes_per_s: u32,
+        /// The rate from the node, or 0 for no limit.
+        up_bytes_per_s: u32,
+    },
+    /// Sets the [heartbeat](rumormill_core::EngineConfig::heartbeat) of an outbound-only node, until it restarts.
+    Heartbeat {
+        /// The node.
+        node: u32,
+        /// The interval, in microseconds.
+        interval_us: Duration,
+    },
+    /// Lets the repair batches of all nodes [grow](rumormill_core::config::BatchSize::Growing), as those of native nodes do.
+    /// It affects the links that are established afterwards.
+    GrowingBatches,
+    /// Makes the network silently drop all frames on the present links of a node, as a firewall does that has forgotten them.
+    /// New links work.
+    ForgetLinks {
+        /// The node.
+        node: u32,
+        /// The other end of the affected links, or `None` for all links.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        peer: Option<u32>,
+    },
+    /// Makes the path of a node silently drop large packets. The frame of such a packet blocks its direction of the link.
+    Mtu {
+        /// The node.
+        node: u32,
+        /// The size of the largest packet that passes, or 0 for no limit.
+        bytes: u32,
+    },
 }
 
 impl Act {
@@ -333,6 +400,11 @@ impl Act {
                 check_up_and_down_times(*up_us, *down_us)
             }
             Self::Churn { up_us, down_us, .. } => check_up_and_down_times(*up_us, *down_us),
+            Self::SharedCpu { message_us, handshake_us } => {
+                let longest = *message_us.max(handshake_us);
+                if longest > SLOW_MAX { Err(ScenarioError::Slow(longest)) } else { Ok(()) }
+            }
+            Self::Rollout(step) => step.validate(),
             Self::Tune(tuning) => tuning.check().map_err(ScenarioError::Tuning),
             Self::Network(network) => network.check(),
             Self::Publish { service, health, reason, ttl_ms, .. } => {
@@ -388,7 +460,18 @@ impl Act {
             | Self::Drift { node, .. }
             | Self::Publish { node, .. }
             | Self::Withdraw { node, .. }
+            | Self::Public { node }
+            | Self::ForgetMappings { node }
+            | Self::OutboundOnly { node }
+            | Self::Uplink { node, .. }
+            | Self::Heartbeat { node, .. }
+            | Self::Mtu { node, .. }
             | Self::PowerCut { node } => each(node),
+            Self::ForgetLinks { node, peer } => {
+                each(node);
+                peer.iter_mut().for_each(each);
+            }
+            Self::Rollout(step) => step.nodes_mut().iter_mut().for_each(each),
             Self::CutLink { a, b }
             | Self::CutOneWay { from: a, to: b }
             | Self::DelayLink { a, b, .. }
@@ -397,11 +480,13 @@ impl Act {
                 each(b);
             }
             Self::Partition { groups } => groups.iter_mut().flatten().for_each(each),
-            Self::Churn { nodes, .. } => nodes.iter_mut().for_each(each),
+            Self::Churn { nodes, .. } | Self::Nat { nodes } => nodes.iter_mut().for_each(each),
             Self::Heal
             | Self::Zones { .. }
             | Self::Distances { .. }
             | Self::Drop { .. }
+            | Self::SharedCpu { .. }
+            | Self::GrowingBatches
             | Self::Tune(_)
             | Self::Network(_) => {}
         }

@@ -24,9 +24,12 @@ pub enum ScenarioError {
         /// The rejected probability, in parts per million.
         ppm: u32,
     },
-    /// A latency is out of range. Because this enum cannot grow, it also reports an invalid or refused rollout step.
+    /// A latency is out of range.
     #[error("{0}")]
     Latency(&'static str),
+    /// A rollout step is invalid.
+    #[error("{0}")]
+    Rollout(&'static str),
     /// The gossip settings are invalid.
     #[error("{0}")]
     Tuning(ConfigError),
@@ -76,11 +79,4 @@ pub enum ScenarioError {
         /// The reason why the action is invalid.
         why: Box<ScenarioError>,
     },
-}
-
-impl ScenarioError {
-    /// Creates the error for a rollout step that is invalid or was refused.
-    pub(crate) fn from_rollout_message(message: &'static str) -> Self {
-        Self::Latency(message)
-    }
 }

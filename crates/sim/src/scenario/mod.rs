@@ -3,12 +3,11 @@
 
 mod act;
 mod error;
-mod extended;
+mod file;
 mod rollout;
 
 pub use act::{Act, DRIFT_PPM_MAX, SKEW_MAX, SLOW_MAX, TURN_MIN};
 pub use error::ScenarioError;
-pub use extended::{Condition, ExtendedScenario, TimedCondition};
 pub use rollout::{Defect, RolloutRule, RolloutStep, ServiceBehaviour, StartOptions, Symptom};
 
 use crate::latency::Latency;
@@ -22,15 +21,16 @@ use serde::{Deserialize, Serialize};
 /// a write.
 pub const NODES_MAX: u32 = 10_000;
 
-/// Maximum number of actions in a scenario, far more than an interactive session produces.
-pub const ACTS_MAX: usize = 10_000;
+/// Maximum number of actions in a scenario, far more than an interactive session produces. A file of the earlier
+/// format can have half as many in each of its two lists.
+pub const ACTS_MAX: usize = 20_000;
 
 /// A probability of 100%, in parts per million.
 pub const PPM: u32 = 1_000_000;
 
 /// A complete description of a simulation run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "file::ScenarioFile")]
 pub struct Scenario {
     /// Name of the scenario.
     pub name: String,
@@ -82,13 +82,6 @@ impl Default for Scenario {
     }
 }
 
-impl Scenario {
-    /// Returns `true` if any action is a power cut.
-    pub(crate) fn has_power_cuts(&self) -> bool {
-        self.acts.iter().any(|timed| matches!(timed.act, Act::PowerCut { .. }))
-    }
-}
-
 /// How the cluster is formed at the start of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -129,6 +122,11 @@ pub struct Timed {
 }
 
 impl Scenario {
+    /// Adds an action. It runs after the other actions with the same time.
+    pub fn schedule(&mut self, at_us: Duration, act: Act) {
+        self.acts.push(Timed { at_us, act });
+    }
+
     /// Returns the header line for a trace file of this scenario. `what` describes the run.
     pub fn trace_header(&self, what: &str) -> TraceHeader {
         TraceHeader {
@@ -186,6 +184,31 @@ impl Scenario {
             _ => format!("ws://{host}-{}.sim/gossip", moves + 1),
         };
         Address::new(&url).expect("generated addresses are valid")
+    }
+
+    pub(crate) fn rollout_steps(&self) -> impl Iterator<Item = &RolloutStep> {
+        self.acts.iter().filter_map(|timed| match &timed.act {
+            Act::Rollout(step) => Some(step),
+            _ => None,
+        })
+    }
+
+    /// Returns the duration of the slowest consumer's command.
+    pub(crate) fn consumer_command_duration_max(&self) -> Duration {
+        let durations = self.rollout_steps().filter_map(|step| match step {
+            RolloutStep::Deploy { command_us, .. } => Some(*command_us),
+            _ => None,
+        });
+        durations.max().unwrap_or_default()
+    }
+
+    /// Returns `true` if an action or a harmful value can cut the power of a machine.
+    pub(crate) fn has_power_cuts(&self) -> bool {
+        self.acts.iter().any(|timed| match &timed.act {
+            Act::PowerCut { .. } => true,
+            Act::Rollout(RolloutStep::Defect(defect)) => defect.symptom.cuts_power(),
+            _ => false,
+        })
     }
 
     fn host_name(&self, index: u32) -> String {

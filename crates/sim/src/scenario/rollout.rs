@@ -74,7 +74,7 @@ pub enum RolloutStep {
         /// The consumer, counted from 0 in the order of deployment.
         consumer: u32,
     },
-    /// Makes a node replicate rollouts without acting on them, like a version that predates them.
+    /// Makes a node replicate rollouts without acting on them.
     RelayOnly {
         /// The node.
         node: u32,
@@ -212,21 +212,19 @@ impl RolloutStep {
                     return Err(ScenarioError::Slow(*command_us));
                 }
                 if !(CHECK_INTERVAL_MIN..=SLOW_MAX).contains(check_us) {
-                    return Err(ScenarioError::from_rollout_message(
-                        "the check interval must be 100 ms to 60 s",
-                    ));
+                    return Err(ScenarioError::Rollout("the check interval must be 100 ms to 60 s"));
                 }
             }
             Self::Start { key, value, waves, soak_us, deadline_us, .. } => {
                 Key::new(key).map_err(ScenarioError::Key)?;
                 Value::json(value).map_err(ScenarioError::Value)?;
                 if waves.parse::<Waves>().is_err() {
-                    return Err(ScenarioError::from_rollout_message(
+                    return Err(ScenarioError::Rollout(
                         "the waves must be a list of sizes, such as 1,10%,100%",
                     ));
                 }
                 if deadline_us <= soak_us || *deadline_us > DEADLINE_MAX {
-                    return Err(ScenarioError::from_rollout_message(
+                    return Err(ScenarioError::Rollout(
                         "the deadline must exceed the soak, and be at most 7 days",
                     ));
                 }
@@ -238,10 +236,10 @@ impl RolloutStep {
                 return Err(ScenarioError::Slow(service.startup_us));
             }
             Self::Service(service) if service.failures == 0 => {
-                return Err(ScenarioError::from_rollout_message("the number of failures must be at least 1"));
+                return Err(ScenarioError::Rollout("the number of failures must be at least 1"));
             }
             Self::Options(options) if options.warm_up_us > Some(DEADLINE_MAX) => {
-                return Err(ScenarioError::from_rollout_message("the warm-up must be at most 7 days"));
+                return Err(ScenarioError::Rollout("the warm-up must be at most 7 days"));
             }
             _ => {}
         }
@@ -249,7 +247,7 @@ impl RolloutStep {
     }
 
     /// Returns the nodes that the step names.
-    pub(super) fn referenced_nodes(&self) -> &[u32] {
+    pub(super) fn nodes_mut(&mut self) -> &mut [u32] {
         match self {
             Self::Deploy { nodes, .. } | Self::Defect(Defect { nodes, .. }) => nodes,
             Self::Start { node, .. }
@@ -258,8 +256,8 @@ impl RolloutStep {
             | Self::StopConsumer { node, .. }
             | Self::StartConsumer { node, .. }
             | Self::RelayOnly { node }
-            | Self::FailMarks { node } => std::slice::from_ref(node),
-            Self::OmitRule(_) | Self::Service(_) | Self::Options(_) => &[],
+            | Self::FailMarks { node } => std::slice::from_mut(node),
+            Self::OmitRule(_) | Self::Service(_) | Self::Options(_) => &mut [],
         }
     }
 }

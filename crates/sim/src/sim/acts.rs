@@ -6,6 +6,7 @@ use crate::disk::{Found, Journal};
 use crate::host::{Disk, Host};
 use crate::scenario::{Act, ScenarioError, Start};
 use crate::watch::Watch;
+use rumormill_core::config::BatchSize;
 use rumormill_core::engine::LeaveError;
 use rumormill_core::event::TraceEvent;
 use rumormill_core::store::{Key, Value};
@@ -56,6 +57,7 @@ impl Sim {
                 let left = self.with_engine(*node, |engine, now| engine.leave_within(LEAVE_MAX, now))?;
                 left.map_err(|LeaveError| ActError::Leaving(*node))
             }
+            Act::Rollout(step) => self.execute_rollout_step(step),
             Act::Pause { node } => self.pause(*node),
             Act::Resume { node } => self.resume(*node),
             Act::Drop { frame } => self.connections.drop_frame(*frame),
@@ -125,6 +127,36 @@ impl Sim {
                 (0..self.scenario.nodes).for_each(|node| self.tune_after_queued_input(node, *tuning));
             }
             Act::Network(network) => self.connections.network = *network,
+            Act::SharedCpu { message_us, handshake_us } => {
+                self.set_shared_cpu_costs(*message_us, *handshake_us)
+            }
+            Act::Nat { nodes } => self.connections.put_behind_nat(nodes, self.now, &mut self.queue),
+            Act::Public { node } => self.connections.paths.remove_from_nat(*node),
+            Act::ForgetMappings { node } => {
+                self.connections.drop_nat_mappings(*node, self.now, &mut self.queue)
+            }
+            Act::ForgetLinks { node, peer } => {
+                self.connections.forget_links(*node, *peer, self.now, &mut self.queue)
+            }
+            Act::Mtu { node, bytes } => self.connections.set_mtu(*node, *bytes),
+            Act::Uplink { node, down_bytes_per_s, up_bytes_per_s } => {
+                self.connections.uplinks.set_rates(*node, *down_bytes_per_s, *up_bytes_per_s)
+            }
+            Act::OutboundOnly { node } => self.make_outbound_only(*node),
+            Act::Heartbeat { node, interval_us } => {
+                if let Some(engine) = &mut self.hosts[*node].engine {
+                    engine.set_heartbeat(*interval_us);
+                }
+                self.execute_engine_outputs(*node);
+            }
+            Act::GrowingBatches => {
+                self.batch_size = BatchSize::Growing;
+                for node in 0..self.nodes() {
+                    if let Some(engine) = &mut self.hosts[node].engine {
+                        engine.set_batch_size(self.batch_size);
+                    }
+                }
+            }
             _ => self.cut_paths(act),
         }
     }

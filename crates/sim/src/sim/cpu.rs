@@ -43,7 +43,7 @@ impl SharedCpu {
 }
 
 impl Sim {
-    /// Returns the processor time that all nodes have used under [`Condition::SharedCpu`](crate::Condition::SharedCpu).
+    /// Returns the processor time that all nodes have used under [`Act::SharedCpu`](crate::Act::SharedCpu).
     pub fn cpu_time(&self) -> Duration {
         self.cpu.total_time_used
     }

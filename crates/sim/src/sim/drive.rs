@@ -1,7 +1,7 @@
 //! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
 //! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
-use super::{RefusedCondition, Sim, StuckTimer};
+use super::{Sim, StuckTimer};
 use crate::host::{BACKLOG_MAX, QueuedInput};
 use crate::network::{FrameInFlight, FrameMetadata, LinkEnd};
 use crate::queue::{CloseCause, Scheduled};
@@ -57,12 +57,6 @@ impl Sim {
                 unreachable!("only the product swarm has these")
             }
             Scheduled::Cpu => self.run_next_cpu_turn(),
-            Scheduled::Condition { index } => {
-                let condition = self.conditions[index as usize].condition.clone();
-                if let Err(error) = self.execute_condition(&condition) {
-                    self.refused_conditions.push(RefusedCondition { index, error });
-                }
-            }
             Scheduled::Toggle { schedule } => self.toggle_flap_target(schedule),
             Scheduled::Act { index } => {
                 let timed = self.scenario.acts[index as usize].clone();

@@ -1,11 +1,11 @@
 //! The simulator. [`Sim`] advances a run, applies actions to it and exposes its state.
 //!
-//! Internally, `acts` and `conditions` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
+//! Internally, `acts` and `infrastructure` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
 //! `flapping` schedules flapping links and churn, `contents` decodes frames, and `memory` retains
 //! history for inspection. `machines`, `rollouts` and `rollout_steps` run services and staged rollouts.
 
 mod acts;
-mod conditions;
+mod infrastructure;
 mod contents;
 mod cpu;
 mod drive;
@@ -17,7 +17,6 @@ mod rollouts;
 mod rollout_steps;
 
 pub use crate::act_error::ActError;
-pub use conditions::RefusedCondition;
 pub use contents::Carried;
 use memory::RetainedFrame;
 pub use memory::Step;
@@ -28,7 +27,7 @@ use crate::latency::Latency;
 use crate::machine::MachineEnvironment;
 use crate::network::{Connections, FrameInFlight};
 use crate::queue::{EventQueue, Scheduled};
-use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Timed, TimedCondition};
+use crate::scenario::{Act, Scenario, ScenarioError, Start, Timed};
 use crate::trace::Tracer;
 use crate::watch::Watch;
 use rumormill_core::config::BatchSize;
@@ -144,8 +143,6 @@ impl InFlight {
 #[derive(Debug, Clone)]
 pub struct Sim {
     scenario: Scenario,
-    /// The scheduled conditions, followed by those applied with [`Sim::apply_condition`].
-    conditions: Vec<TimedCondition>,
     cpu: cpu::SharedCpu,
     environment: MachineEnvironment,
     now: Instant,
@@ -172,7 +169,6 @@ pub struct Sim {
     write_count: u64,
     interactive_acts: Vec<Timed>,
     acts_refused: Vec<(Timed, ActError)>,
-    refused_conditions: Vec<RefusedCondition>,
     retained_frames: VecDeque<RetainedFrame>,
     retained_frames_max: u32,
     /// Total size of the frame contents in `retained_frames`.
@@ -200,22 +196,13 @@ const CAUSES: usize = Cause::Receipt as usize + 1;
 impl Sim {
     /// Creates a simulation at the start of a scenario. Returns an error if the scenario is invalid.
     pub fn new(scenario: Scenario) -> Result<Self, ScenarioError> {
-        Self::extended(scenario.into())
-    }
-
-    /// Like [`Sim::new`], for a scenario with conditions.
-    pub fn extended(scenario: ExtendedScenario) -> Result<Self, ScenarioError> {
         let storage = scenario.has_power_cuts().then_some(disk::honest as Storage);
         Self::with_storage(scenario, storage)
     }
 
     /// Like [`Sim::new`], but with the given disk recovery function.
-    pub(crate) fn with_storage(
-        scenario: ExtendedScenario,
-        storage: Option<Storage>,
-    ) -> Result<Self, ScenarioError> {
+    pub(crate) fn with_storage(scenario: Scenario, storage: Option<Storage>) -> Result<Self, ScenarioError> {
         scenario.check()?;
-        let ExtendedScenario { base: scenario, conditions } = scenario;
         let host = |index| Host::new(scenario.node_id(index), scenario.address(index));
         let hosts: Hosts = (0..scenario.nodes).map(host).collect();
         let initial_members = match scenario.start {
@@ -240,7 +227,6 @@ impl Sim {
             write_count: 0,
             interactive_acts: Vec::new(),
             acts_refused: Vec::new(),
-            refused_conditions: Vec::new(),
             retained_frames: VecDeque::new(),
             retained_frames_max: 0,
             retained_frame_bytes: 0,
@@ -250,16 +236,12 @@ impl Sim {
             sent_by_kind_and_cause: Box::new([[TrafficCounters::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
             first_stuck_timer: None,
-            conditions,
             cpu: cpu::SharedCpu::default(),
             environment: MachineEnvironment::default(),
             scenario,
         };
         for (index, timed) in (0..).zip(&sim.scenario.acts) {
             sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Act { index });
-        }
-        for (index, timed) in (0..).zip(&sim.conditions) {
-            sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Condition { index });
         }
         for node in 0..sim.scenario.nodes {
             sim.start_node(node, None);
@@ -318,14 +300,16 @@ impl Sim {
         while self.run_until(end, u32::MAX) == u32::MAX {}
     }
 
-    /// Applies an action at the current time, after all other events of this instant, and records it for
+    /// Applies an action at the current time, after all other events and actions of this instant, and records it for
     /// [`Sim::recorded`].
     ///
     /// Returns an error if the action is invalid or not applicable in the current state. The action then has
     /// no effect.
     pub fn apply(&mut self, act: Act) -> Result<(), ActError> {
         act.check(self.scenario.nodes)?;
-        self.handle_events_due_now();
+        while self.next_at().is_some_and(|at| at <= self.now) {
+            self.step();
+        }
         self.execute_act(&act)?;
         self.totals.events += 1;
         self.drop_stale_timers();
@@ -333,11 +317,11 @@ impl Sim {
         Ok(())
     }
 
-    /// Handles the remaining events of the current instant, except actions.
-    fn handle_events_due_now(&mut self) {
-        while self.queue.next_time_unless_act().is_some_and(|at| at <= self.now) {
-            self.step();
-        }
+    /// Like [`Sim::apply`], but records an error in [`Sim::acts_refused`]. Returns `true` if the action was applied.
+    pub(crate) fn apply_scheduled(&mut self, timed: &Timed) -> bool {
+        let Err(error) = self.apply(timed.act.clone()) else { return true };
+        self.acts_refused.push((timed.clone(), error));
+        false
     }
 
     /// Returns the actions applied with [`Sim::apply`], in order.

@@ -2,8 +2,9 @@
 
 use super::Sim;
 use super::rollouts::latest_rollout_id;
+use crate::act_error::ActError;
 use crate::machine::{Consumer, MachineEvent, Timer};
-use crate::scenario::{RolloutStep, ScenarioError};
+use crate::scenario::RolloutStep;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, NodeId, Store, hash};
 use rumormill_rollout::{self as rollout, Options, Proposal, StartError, Starter, Waves};
@@ -13,7 +14,7 @@ const SERVICE: &str = "app";
 
 impl Sim {
     /// Executes a validated step. After an error, the step has had no effect.
-    pub(super) fn execute_rollout_step(&mut self, step: &RolloutStep) -> Result<(), ScenarioError> {
+    pub(super) fn execute_rollout_step(&mut self, step: &RolloutStep) -> Result<(), ActError> {
         self.create_rollout_machines();
         match *step {
             RolloutStep::Deploy { ref nodes, ref key, command_us, check_us } => {
@@ -59,8 +60,7 @@ impl Sim {
                     self.store_for_rollout_command(node)?,
                     self.node(node).clock,
                 );
-                let write =
-                    write.ok_or(ScenarioError::from_rollout_message("no rollout of the key is running"))?;
+                let write = write.ok_or(ActError::Rollout("no rollout of the key is running"))?;
                 self.apply_rollout_write(node, write);
             }
             RolloutStep::Purge { node, ref key } => {
@@ -114,27 +114,22 @@ impl Sim {
         context.set_timer(Timer::CheckStart, Duration::from_micros(first_check_us));
     }
 
-    fn require_consumer(&self, node: u32, consumer: u32) -> Result<(), ScenarioError> {
+    fn require_consumer(&self, node: u32, consumer: u32) -> Result<(), ActError> {
         match self.rollout_machine(node) {
             Some(machine) if machine.is_powered_off => {
-                Err(ScenarioError::from_rollout_message("the machine has no power; restart it first"))
+                Err(ActError::Rollout("the machine has no power; restart it first"))
             }
             Some(machine) if (consumer as usize) < machine.consumers.len() => Ok(()),
-            _ => {
-                Err(ScenarioError::from_rollout_message("the machine has no such consumer; deploy it first"))
-            }
+            _ => Err(ActError::Rollout("the machine has no such consumer; deploy it first")),
         }
     }
 
     /// Returns the store of a node that accepts rollout commands.
-    fn store_for_rollout_command(&self, node: u32) -> Result<&Store, ScenarioError> {
+    fn store_for_rollout_command(&self, node: u32) -> Result<&Store, ActError> {
         if self.rollout_machine(node).is_some_and(|machine| machine.only_relays_rollouts) {
-            return Err(ScenarioError::from_rollout_message(
-                "the node only relays rollouts; use another node",
-            ));
+            return Err(ActError::Rollout("the node only relays rollouts; use another node"));
         }
-        self.store_if_ready(node)
-            .ok_or(ScenarioError::from_rollout_message("the node is not ready; wait, or use another node"))
+        self.store_if_ready(node).ok_or(ActError::Rollout("the node is not ready; wait, or use another node"))
     }
 
     fn rollout_participants(
@@ -142,7 +137,7 @@ impl Sim {
         node: u32,
         key: &Key,
         without_unavailable: bool,
-    ) -> Result<Vec<NodeId>, ScenarioError> {
+    ) -> Result<Vec<NodeId>, ActError> {
         self.store_for_rollout_command(node)?;
         let mut participants = Vec::new();
         for (index, host) in (0..).zip(self.hosts.iter()) {
@@ -155,7 +150,7 @@ impl Sim {
             if has_consumer && !machine.only_relays_rollouts && self.can_reach(node, index) {
                 participants.push(host.id.clone());
             } else if !without_unavailable {
-                return Err(ScenarioError::from_rollout_message(
+                return Err(ActError::Rollout(
                     "a participant is unavailable; restart it, or heal the network",
                 ));
             }
@@ -163,7 +158,7 @@ impl Sim {
         Ok(participants)
     }
 
-    fn start_rollout(&mut self, node: u32, proposal: Proposal) -> Result<(), ScenarioError> {
+    fn start_rollout(&mut self, node: u32, proposal: Proposal) -> Result<(), ActError> {
         let store = self.store_for_rollout_command(node)?;
         let known = latest_rollout_id(store, &proposal.key);
         let value = proposal.value.clone();
@@ -181,8 +176,8 @@ fn parse_key(key: &str) -> Key {
     Key::new(key).expect("the step was validated")
 }
 
-fn describe_refusal(error: StartError) -> ScenarioError {
-    ScenarioError::from_rollout_message(match error {
+fn describe_refusal(error: StartError) -> ActError {
+    ActError::Rollout(match error {
         StartError::Absent => "the node does not have the key; set a first value",
         StartError::Ineligible => "only a register without a TTL can be rolled out",
         StartError::KeyTooLong | StartError::TooLarge => "the key or the plan is too large for a rollout",

@@ -11,7 +11,7 @@
 
 pub(crate) mod picker;
 mod broadcast;
-mod conditions;
+mod infrastructure;
 mod rolling;
 mod outage;
 mod rollouts;
@@ -21,7 +21,7 @@ mod faults;
 mod work;
 
 use crate::checkers::Bounds;
-use crate::scenario::{Act, ExtendedScenario, Network, Scenario, Start, Timed};
+use crate::scenario::{Act, Network, Scenario, Start, Timed};
 use picker::Picker;
 use rumormill_core::{Duration, Strategy, Tuning};
 
@@ -43,6 +43,12 @@ impl ScenarioDraft {
     }
 }
 
+/// Adds actions to a scenario, so that they run before its other actions with the same time.
+fn insert_first(scenario: &mut Scenario, acts: Vec<Timed>) {
+    scenario.acts.splice(..0, acts);
+    scenario.acts.sort_by_key(|timed| timed.at_us);
+}
+
 /// Generates a scenario with a few writes to a few keys.
 pub fn scenario(seed: u64) -> Scenario {
     let mut picker = Picker::new("rolling", seed);
@@ -59,15 +65,16 @@ pub fn scenario(seed: u64) -> Scenario {
 }
 
 /// Like [`scenario`], but about half of the seeds also have overload, NAT routers, outbound-only nodes or links that die silently.
-pub fn extended_scenario(seed: u64) -> ExtendedScenario {
-    let mut scenario = scenario(seed).into();
-    conditions::add_random_conditions(&mut scenario, &mut Picker::new("conditions", seed));
-    conditions::add_black_holes(&mut scenario, &mut Picker::new("black holes", seed));
+pub fn infrastructure_scenario(seed: u64) -> Scenario {
+    let mut scenario = scenario(seed);
+    let mut acts = infrastructure::random_limits(&scenario, &mut Picker::new("conditions", seed));
+    acts.extend(infrastructure::random_black_holes(&scenario, &mut Picker::new("black holes", seed)));
+    insert_first(&mut scenario, acts);
     scenario
 }
 
 /// Generates a scenario with staged rollouts.
-pub fn rollout_scenario(seed: u64) -> ExtendedScenario {
+pub fn rollout_scenario(seed: u64) -> Scenario {
     rollouts::generate_rollout_scenario(seed)
 }
 

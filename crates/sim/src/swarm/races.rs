@@ -4,13 +4,13 @@
 
 use super::picker::Picker;
 use crate::machine::{MachineEvent, MachineRecord};
-use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep, Timed};
+use crate::scenario::{Act, RolloutStep, Scenario, Timed};
 use crate::sim::Sim;
 use rumormill_core::{Duration, Instant};
 
 /// Disturbs one write before `until`, and lets operators race with it on `key`.
 pub(super) fn add_faults_racing_rollout_write(
-    scenario: &mut ExtendedScenario,
+    scenario: &mut Scenario,
     key: &str,
     until: Duration,
     picker: &mut Picker,
@@ -20,7 +20,7 @@ pub(super) fn add_faults_racing_rollout_write(
     let writer = write.node;
     let at = write.at.since(Instant::ZERO) + Duration::from_micros(picker.pick(&[1, 5_000, 30_000, 100_000]));
     let end = at + Duration::from_millis(picker.pick(&[10, 1_500, 6_000]));
-    let acts = &mut scenario.base.acts;
+    let acts = &mut scenario.acts;
     if picker.chance(40) {
         // Each peer misses this write, but can receive the writer's next one.
         let at_us = write.at.since(Instant::ZERO) + Duration::from_micros(1);
@@ -46,19 +46,20 @@ pub(super) fn add_faults_racing_rollout_write(
             act: Act::Restart { node: writer, data: picker.chance(70), moved: false },
         });
     }
-    let node = picker.between_u32(0, scenario.base.nodes - 1);
+    let node = picker.between_u32(0, scenario.nodes - 1);
     let key = key.into();
     match picker.between(1, 7) {
         1..=2 => acts.push(Timed { at_us: at, act: Act::Set { node, key, value: "override".into() } }),
         3 => acts.push(Timed { at_us: at, act: Act::Delete { node, key } }),
-        4 => scenario.schedule(at, Condition::Rollout(RolloutStep::Abort { node, key })),
+        // The abort comes first, because the faults of its instant could make the node refuse it.
+        4 => acts.insert(0, Timed { at_us: at, act: Act::Rollout(RolloutStep::Abort { node, key }) }),
         _ => {}
     }
-    scenario.base.acts.sort_by_key(|timed| timed.at_us);
+    scenario.acts.sort_by_key(|timed| timed.at_us);
 }
 
-fn dry_run(scenario: &ExtendedScenario, until: Duration) -> Sim {
-    let mut sim = Sim::extended(scenario.clone()).expect("generated scenarios are valid");
+fn dry_run(scenario: &Scenario, until: Duration) -> Sim {
+    let mut sim = Sim::new(scenario.clone()).expect("generated scenarios are valid");
     sim.set_hashing(false);
     sim.keep_trace(0);
     sim.keep_landed(u32::MAX);

@@ -5,12 +5,11 @@
 //! the protocol.
 
 use super::picker::Picker;
-use super::{ScenarioDraft, conditions, end_faults_and_enable_repair, faults, races, setup};
-use crate::checkers::Bounds;
-use crate::scenario::{
-    Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom,
-    TimedCondition,
+use super::{
+    ScenarioDraft, end_faults_and_enable_repair, faults, infrastructure, insert_first, races, setup,
 };
+use crate::checkers::Bounds;
+use crate::scenario::{Act, Defect, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom, Timed};
 use rumormill_core::{Duration, Strategy};
 
 const MAIN_KEY: &str = "config";
@@ -24,13 +23,13 @@ const FIRST_START: Duration = Duration::from_secs(2);
 struct RolloutScenarioGenerator {
     picker: Picker,
     draft: ScenarioDraft,
-    conditions: Vec<TimedCondition>,
+    steps: Vec<Timed>,
     keys: &'static [&'static str],
     soak: Duration,
     warm_up: Option<Duration>,
 }
 
-pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
+pub(super) fn generate_rollout_scenario(seed: u64) -> Scenario {
     let mut generator = RolloutScenarioGenerator::new(Picker::new("rollouts", seed));
     let has_faults = generator.picker.chance(75);
     let has_race = generator.picker.chance(if has_faults { 30 } else { 70 });
@@ -44,10 +43,8 @@ pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
     } else {
         generator.add_good_rollouts(if has_race { Duration::from_secs(25) } else { ample_deadline });
     }
-    let RolloutScenarioGenerator { mut picker, mut draft, mut conditions, .. } = generator;
-    draft.acts.sort_by_key(|timed| timed.at_us);
-    conditions.sort_by_key(|timed| timed.at_us);
-    let base = Scenario {
+    let RolloutScenarioGenerator { mut picker, draft, mut steps, .. } = generator;
+    let mut scenario = Scenario {
         name: format!("rollouts-{seed}"),
         seed,
         nodes: draft.node_count,
@@ -59,10 +56,10 @@ pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
         until_us: ample_deadline * 3,
         ..Scenario::default()
     };
-    let mut scenario = ExtendedScenario { base, conditions };
     if has_faults && picker.chance(20) {
-        conditions::add_random_conditions(&mut scenario, &mut picker);
+        steps.extend(infrastructure::random_limits(&scenario, &mut picker));
     }
+    insert_first(&mut scenario, steps);
     if has_race {
         races::add_faults_racing_rollout_write(&mut scenario, MAIN_KEY, draft.faults_until, &mut picker);
     }
@@ -88,7 +85,7 @@ impl RolloutScenarioGenerator {
                 faults_until,
                 acts: Vec::new(),
             },
-            conditions: Vec::new(),
+            steps: Vec::new(),
             keys: if picker.chance(20) { &[MAIN_KEY, OTHER_KEY] } else { &[MAIN_KEY] },
             soak: Duration::from_millis(picker.pick(&[0, 300, 1_000, 2_000, 5_000])),
             warm_up: picker
@@ -172,7 +169,7 @@ impl RolloutScenarioGenerator {
 
     /// Adds a start command, and returns its unique value.
     fn add_rollout_start(&mut self, at: Duration, deadline_us: Duration) -> String {
-        let value = format!("staged-{:03}", self.conditions.len());
+        let value = format!("staged-{:03}", self.steps.len());
         let step = RolloutStep::Start {
             node: self.random_node(),
             key: self.picker.pick(self.keys).into(),
@@ -251,7 +248,7 @@ impl RolloutScenarioGenerator {
     }
 
     fn schedule(&mut self, at_us: Duration, step: RolloutStep) {
-        self.conditions.push(TimedCondition { at_us, condition: Condition::Rollout(step) });
+        self.steps.push(Timed { at_us, act: Act::Rollout(step) });
     }
 
     fn random_time(&mut self) -> Duration {

@@ -1,7 +1,7 @@
 use crate::support::*;
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, MessageKind, Status};
-use rumormill_sim::{Act, Condition, Latency, Network, Scenario, Sim};
+use rumormill_sim::{Act, Latency, Network, Scenario, Sim};
 
 const KIB: u32 = 1_024;
 
@@ -32,7 +32,7 @@ fn start_empty(sim: &mut Sim, node: u32) {
 }
 
 fn start_site(sim: &mut Sim, node: u32) {
-    impose(sim, Condition::OutboundOnly { node });
+    apply(sim, Act::OutboundOnly { node });
     start_empty(sim, node);
 }
 
@@ -74,7 +74,7 @@ fn batches_do_not_grow_for_a_peer_that_has_not_announced_support() {
     // The nodes dial each other, and both handshakes must precede the setting.
     run_for(&mut sim, 1_500);
     assert!(!sim.is_converged());
-    impose(&mut sim, Condition::GrowingBatches);
+    apply(&mut sim, Act::GrowingBatches);
     assert!(run_until_converged(&mut sim).largest_batch_bytes <= USUAL_BATCH_BYTES);
 }
 
@@ -83,7 +83,7 @@ fn batches_do_not_grow_for_a_peer_that_has_not_announced_support() {
 fn first_sync_of_20_mb_takes_about_50_round_trips() {
     for start_node in [start_empty, start_site] {
         let mut sim = cluster_with_data(2, 20);
-        impose(&mut sim, Condition::GrowingBatches);
+        apply(&mut sim, Act::GrowingBatches);
         start_node(&mut sim, 1);
         let transfer = run_until_converged(&mut sim);
         assert!(transfer.elapsed <= ms(50) * 52, "{transfer:?}");
@@ -97,7 +97,7 @@ fn first_sync_of_20_mb_takes_about_50_round_trips() {
 #[ignore = "second tier"]
 fn leaving_node_hands_off_10_mb_within_its_time_limit() {
     let mut sim = cluster_with_data(2, 10);
-    impose(&mut sim, Condition::GrowingBatches);
+    apply(&mut sim, Act::GrowingBatches);
     start_empty(&mut sim, 1);
     within(&mut sim, 1_000, "joined", all_alive);
     apply(&mut sim, Act::Leave { node: 0 });
@@ -109,11 +109,8 @@ fn leaving_node_hands_off_10_mb_within_its_time_limit() {
 fn slow_links_keep_small_batches() {
     for bytes_per_s in [8_000, 32_000, 125_000] {
         let mut sim = cluster_with_data(2, 1);
-        impose(&mut sim, Condition::GrowingBatches);
-        impose(
-            &mut sim,
-            Condition::Uplink { node: 1, down_bytes_per_s: bytes_per_s, up_bytes_per_s: bytes_per_s },
-        );
+        apply(&mut sim, Act::GrowingBatches);
+        apply(&mut sim, Act::Uplink { node: 1, down_bytes_per_s: bytes_per_s, up_bytes_per_s: bytes_per_s });
         start_site(&mut sim, 1);
         let transfer = run_until_converged(&mut sim);
         assert!(transfer.largest_batch_bytes <= USUAL_BATCH_BYTES, "{bytes_per_s}: {transfer:?}");
@@ -125,7 +122,7 @@ fn slow_links_keep_small_batches() {
 fn concurrent_syncs_share_one_budget() {
     let sites = 24;
     let mut sim = cluster_with_data(1 + sites, 3);
-    impose(&mut sim, Condition::GrowingBatches);
+    apply(&mut sim, Act::GrowingBatches);
     for node in 1..=sites {
         start_site(&mut sim, node);
     }
@@ -143,7 +140,7 @@ fn link_that_slows_down_during_a_sync_wastes_few_bytes_and_marks_no_node_down() 
         let nodes = [3, 4, 12][rng.below(3) as usize];
         let newcomer = nodes - 1;
         let mut sim = cluster_with_data(nodes, 4);
-        impose(&mut sim, Condition::GrowingBatches);
+        apply(&mut sim, Act::GrowingBatches);
         for node in 1..newcomer {
             start_empty(&mut sim, node);
         }
@@ -157,9 +154,9 @@ fn link_that_slows_down_during_a_sync_wastes_few_bytes_and_marks_no_node_down() 
         }
         run_for(&mut sim, 300 + rng.below(300));
         let bytes_per_s = 8_000 << rng.below(4);
-        impose(
+        apply(
             &mut sim,
-            Condition::Uplink { node: newcomer, down_bytes_per_s: bytes_per_s, up_bytes_per_s: bytes_per_s },
+            Act::Uplink { node: newcomer, down_bytes_per_s: bytes_per_s, up_bytes_per_s: bytes_per_s },
         );
         run_until_converged(&mut sim);
         run_for(&mut sim, 20_000);

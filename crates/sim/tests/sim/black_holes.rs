@@ -3,7 +3,7 @@ use crate::support::*;
 use rumormill_core::engine::ReplicationStall;
 use rumormill_core::{LimiterConfig, Status, Strategy, Tuning};
 use rumormill_sim::checkers::agreement::read_the_same;
-use rumormill_sim::{Act, Condition, Scenario, Sim};
+use rumormill_sim::{Act, Scenario, Sim};
 
 fn settled(scenario: Scenario) -> Sim {
     let mut sim = start(scenario);
@@ -34,7 +34,7 @@ fn firewall_that_forgets_all_links_causes_no_false_death() {
     for seed in 0..10 {
         let mut sim = settled(Scenario { nodes: 5, seed, ..Scenario::default() });
         for node in 0..5 {
-            impose(&mut sim, Condition::ForgetLinks { node, peer: None });
+            apply(&mut sim, Act::ForgetLinks { node, peer: None });
         }
         increment(&mut sim, 0);
         within(&mut sim, 10_000, "replicated", |sim| counter_is(sim, 1));
@@ -48,7 +48,7 @@ fn small_segments_pass_a_path_that_drops_large_packets() {
     for (seed, bytes) in [1_400, 1_280, 1_000, 576].into_iter().enumerate() {
         for writer in [0, 4] {
             let mut sim = settled(Scenario { nodes: 5, seed: seed as u64, ..Scenario::default() });
-            impose(&mut sim, Condition::Mtu { node: 4, bytes });
+            apply(&mut sim, Act::Mtu { node: 4, bytes });
             set(&mut sim, writer, "certificate", "x".repeat(2_000));
             within(&mut sim, 30_000, "replicated", read_the_same);
             assert_eq!(marked_as(&mut sim, &[Status::Down]), [], "{bytes} bytes, from {writer}");
@@ -60,7 +60,7 @@ fn small_segments_pass_a_path_that_drops_large_packets() {
 fn site_behind_a_path_that_drops_large_packets_stays_in_sync() {
     for writer in [0, 2] {
         let mut sim = hubs_and_spokes(2, 1);
-        impose(&mut sim, Condition::Mtu { node: 2, bytes: 1_400 });
+        apply(&mut sim, Act::Mtu { node: 2, bytes: 1_400 });
         set(&mut sim, writer, "certificate", "x".repeat(2_000));
         within(&mut sim, 50_000, "replicated", read_the_same);
     }
@@ -71,7 +71,7 @@ fn site_behind_a_path_that_drops_large_packets_stays_in_sync() {
 fn site_replaces_links_that_are_blocked_in_one_direction() {
     for writers in [&[3][..], &[3, 0], &[2, 3, 0]] {
         let mut sim = hubs_and_spokes(3, 1);
-        impose(&mut sim, Condition::Mtu { node: 3, bytes: 1_000 });
+        apply(&mut sim, Act::Mtu { node: 3, bytes: 1_000 });
         for writer in writers {
             set(&mut sim, *writer, &format!("large/{writer}"), "x".repeat(40_000));
         }
@@ -83,7 +83,7 @@ fn site_replaces_links_that_are_blocked_in_one_direction() {
 #[test]
 fn node_that_has_all_writes_reports_no_stall() {
     let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
-    impose(&mut sim, Condition::Mtu { node: 4, bytes: 85 });
+    apply(&mut sim, Act::Mtu { node: 4, bytes: 85 });
     set(&mut sim, 0, "certificate", "x".repeat(2_000));
     for _ in 0..150 {
         run_for(&mut sim, 1_000);
@@ -95,7 +95,7 @@ fn node_that_has_all_writes_reports_no_stall() {
 fn only_the_node_without_any_repair_is_cut_off() {
     for (seed, writer) in [(1, 0), (2, 0), (3, 4), (4, 4)] {
         let mut sim = settled(Scenario { nodes: 5, seed, ..Scenario::default() });
-        impose(&mut sim, Condition::Mtu { node: 4, bytes: 500 });
+        apply(&mut sim, Act::Mtu { node: 4, bytes: 500 });
         set(&mut sim, writer, "certificate", "x".repeat(2_000));
         keep_writing(&mut sim, 55, |sim| (0..5).for_each(|node| assert_eq!(stall(sim, node), None)));
         keep_writing(&mut sim, 25, |_| {});
@@ -106,7 +106,7 @@ fn only_the_node_without_any_repair_is_cut_off() {
         } else {
             assert!(stalls[..4].iter().any(Option::is_some), "seed {seed}: {stalls:?}");
         }
-        impose(&mut sim, Condition::Mtu { node: 4, bytes: 0 });
+        apply(&mut sim, Act::Mtu { node: 4, bytes: 0 });
         within(&mut sim, 30_000, "repaired", |sim| {
             read_the_same(sim) && (0..5).all(|node| stall(sim, node).is_none())
         });
@@ -127,7 +127,7 @@ fn slow_progress_is_no_stall() {
         }
     }
     let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
-    impose(&mut sim, Condition::Uplink { node: 4, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
+    apply(&mut sim, Act::Uplink { node: 4, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
     for number in 0..30 {
         set(&mut sim, 0, &format!("large/{number}"), "x".repeat(50_000));
     }
@@ -141,7 +141,7 @@ fn slow_download_of_a_site_is_no_stall_of_its_hubs() {
         let mut sim = hubs_and_spokes(hubs, 1);
         (0..=hubs).for_each(|node| increment(&mut sim, node));
         run_for(&mut sim, 60_000);
-        impose(&mut sim, Condition::Uplink { node: hubs, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
+        apply(&mut sim, Act::Uplink { node: hubs, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
         for number in 0..20 {
             set(&mut sim, 0, &format!("large/{number}"), "x".repeat(60_000));
             run_for(&mut sim, 20);
@@ -161,7 +161,7 @@ fn slow_download_of_a_site_is_no_stall_of_its_hubs() {
 #[test]
 fn writes_that_are_lost_with_their_node_are_no_stall() {
     let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
-    impose(&mut sim, Condition::Mtu { node: 4, bytes: 500 });
+    apply(&mut sim, Act::Mtu { node: 4, bytes: 500 });
     set(&mut sim, 4, "certificate", "x".repeat(2_000));
     run_for(&mut sim, 20_000);
     apply(&mut sim, Act::Crash { node: 4 });

@@ -2,7 +2,7 @@ use crate::nat::hubs_and_spokes;
 use crate::support::*;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, MessageKind};
-use rumormill_sim::{Act, Condition, Latency, Network, Sim};
+use rumormill_sim::{Act, Latency, Network, Sim};
 use std::ops::Range;
 
 const HUBS: u32 = 2;
@@ -95,7 +95,7 @@ fn busy_site_repairs_a_lost_write_within_ten_seconds() {
     for heartbeat in [Duration::ZERO, ms(30_000)] {
         let mut fleet = BusyFleet::start();
         for node in HUBS..HUBS + SITES {
-            impose(&mut fleet.sim, Condition::Heartbeat { node, interval_us: heartbeat });
+            apply(&mut fleet.sim, Act::Heartbeat { node, interval_us: heartbeat });
         }
         for key in ["commit", "abort"] {
             fleet.write_with_lost_rumors(key);

@@ -39,17 +39,17 @@ fn trace_hashes_are_the_same_on_every_target() {
         run_for(&mut sim, 10_000);
         writeln!(found, "swarm-{seed} {:016x}", sim.trace_hash()).expect("writing to memory does not fail");
     }
-    let generated = (0..).map(rumormill_sim::swarm::extended_scenario);
-    for scenario in generated.filter(|scenario| !scenario.conditions.is_empty()).take(6) {
-        let seed = scenario.base.seed;
-        let mut sim = Sim::extended(scenario).expect("generated scenarios are valid");
+    for seed in [0, 2, 4, 5, 6, 7] {
+        let scenario = rumormill_sim::swarm::infrastructure_scenario(seed);
+        assert_ne!(scenario, rumormill_sim::swarm::scenario(seed), "seed {seed} adds no action");
+        let mut sim = Sim::new(scenario).expect("generated scenarios are valid");
         run_for(&mut sim, 10_000);
         writeln!(found, "conditions-{seed} {:016x}", sim.trace_hash())
             .expect("writing to memory does not fail");
     }
     for seed in 0..3 {
-        let mut sim = Sim::extended(rumormill_sim::swarm::rollout_scenario(seed))
-            .expect("generated scenarios are valid");
+        let mut sim =
+            Sim::new(rumormill_sim::swarm::rollout_scenario(seed)).expect("generated scenarios are valid");
         run_for(&mut sim, 30_000);
         writeln!(found, "rollouts-{seed} {:016x}", sim.trace_hash())
             .expect("writing to memory does not fail");

@@ -1,6 +1,6 @@
 use crate::support::*;
 use rumormill_core::{MessageKind, Status, Tuning};
-use rumormill_sim::{Act, Condition, ExtendedScenario, Latency, Network, Scenario, Sim, Start};
+use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
 const LATENCY_MS: u64 = 10;
 
@@ -15,8 +15,8 @@ fn joining(nodes: u32) -> Sim {
 pub(crate) fn hubs_and_spokes(hubs: u32, spokes: u32) -> Sim {
     let mut sim = joining(hubs + spokes);
     for node in hubs..sim.nodes() {
-        impose(&mut sim, Condition::Nat { nodes: vec![node] });
-        impose(&mut sim, Condition::OutboundOnly { node });
+        apply(&mut sim, Act::Nat { nodes: vec![node] });
+        apply(&mut sim, Act::OutboundOnly { node });
     }
     within(&mut sim, 10_000, "formed", all_alive);
     run_for(&mut sim, 15_000);
@@ -85,7 +85,7 @@ fn loss_of_one_link_causes_no_suspicion() {
 fn node_reconnects_each_time_that_its_router_forgets_the_mappings() {
     let mut sim = hubs_and_spokes(2, 3);
     for count in 1..=10 {
-        impose(&mut sim, Condition::ForgetMappings { node: 3 });
+        apply(&mut sim, Act::ForgetMappings { node: 3 });
         increment(&mut sim, 3);
         within(&mut sim, 6_000, "replicated", |sim| counter_is(sim, count));
         run_for(&mut sim, 5_300);
@@ -161,7 +161,7 @@ fn only_hub_recovers_its_data_from_outbound_only_nodes_before_it_is_ready() {
 fn private_sites() -> Sim {
     let mut sim = joining(11);
     for first in [2, 5, 8] {
-        impose(&mut sim, Condition::Nat { nodes: (first..first + 3).collect() });
+        apply(&mut sim, Act::Nat { nodes: (first..first + 3).collect() });
     }
     run_for(&mut sim, 30_000);
     sim
@@ -180,7 +180,7 @@ fn undiallable_members_are_noticed_and_bypassed() {
     }
     assert_eq!(marked_as(&mut sim, &[Status::Down]), []);
 
-    (2..11).for_each(|node| impose(&mut sim, Condition::Public { node }));
+    (2..11).for_each(|node| apply(&mut sim, Act::Public { node }));
     within(&mut sim, 10_000, "dialled", |sim| {
         engines(sim).all(|engine| engine.undiallable_members().next().is_none())
     });
@@ -200,25 +200,25 @@ fn site_stays_connected_without_its_uplink() {
 }
 
 #[test]
-fn conditions_replay_from_their_recording() {
+fn routers_replay_from_their_recording() {
     let mut sim = hubs_and_spokes(2, 2);
-    impose(&mut sim, Condition::ForgetMappings { node: 3 });
+    apply(&mut sim, Act::ForgetMappings { node: 3 });
     increment(&mut sim, 3);
     run_for(&mut sim, 10_000);
-    let text = serde_json::to_string(&sim.recorded_extended()).expect("scenarios are serializable");
+    let text = serde_json::to_string(&sim.recorded()).expect("scenarios are serializable");
     let mut replay =
-        Sim::extended(serde_json::from_str(&text).expect("the same format")).expect("a valid scenario");
+        Sim::new(serde_json::from_str(&text).expect("the same format")).expect("a valid scenario");
     replay.run_until(sim.now(), u32::MAX);
     assert_eq!(replay.trace_hash(), sim.trace_hash());
-    serde_json::from_str::<ExtendedScenario>(r#"{"condition": []}"#).expect_err("an unknown field");
-    sim.apply_condition(Condition::Nat { nodes: vec![4] }).expect_err("an unknown node");
+    serde_json::from_str::<Scenario>(r#"{"condition": []}"#).expect_err("an unknown field");
+    sim.apply(Act::Nat { nodes: vec![4] }).expect_err("an unknown node");
 }
 
 #[test]
 #[ignore = "second tier"]
 fn hubs_do_not_repeat_a_large_rumor_that_has_crossed_a_digest() {
     let mut sim = hubs_and_spokes(2, 1);
-    impose(&mut sim, Condition::Uplink { node: 2, down_bytes_per_s: 250_000, up_bytes_per_s: 250_000 });
+    apply(&mut sim, Act::Uplink { node: 2, down_bytes_per_s: 250_000, up_bytes_per_s: 250_000 });
     let mut repeated = Vec::new();
     for number in 0..1_000 {
         let before = sim.sent_of_kind(MessageKind::Delta).bytes;

@@ -1,13 +1,13 @@
 use crate::support::*;
 use rumormill_core::{Duration, Status};
 use rumormill_sim::nightly::is_nightly;
-use rumormill_sim::{Act, Condition, Latency, Network, Scenario, Sim, Start};
+use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
 const NODES: u32 = 200;
 
 fn share_cpu(sim: &mut Sim, message_us: u64) {
     let message_us = Duration::from_micros(message_us);
-    impose(sim, Condition::SharedCpu { message_us, handshake_us: message_us * 20 });
+    apply(sim, Act::SharedCpu { message_us, handshake_us: message_us * 20 });
 }
 
 /// Starts all nodes together on a processor that their idle rounds would use to about a fifth.

@@ -1,8 +1,9 @@
-use crate::support::{at, run_for, start};
+use crate::support::{apply, at, run_for, start};
 use rumormill_core::{Duration, LimiterConfig, Tuning};
+use rumormill_sim::checkers::check_and_trace;
 use rumormill_sim::latency::LATENCY_MAX;
 use rumormill_sim::scenario::NODES_MAX;
-use rumormill_sim::{Act, ActError, Latency, Network, Scenario, Sim, Timed};
+use rumormill_sim::{Act, ActError, Latency, Network, RolloutStep, Scenario, Sim, Timed};
 
 fn refusal(json: serde_json::Value) -> String {
     match serde_json::from_value::<Scenario>(json) {
@@ -178,6 +179,77 @@ fn inapplicable_actions_return_an_error_and_have_no_effect() {
     let mut sim = start(Scenario { acts: vec![twice.clone(), twice.clone()], ..Scenario::default() });
     sim.run_to_end();
     assert_eq!(sim.acts_refused(), [(twice, ActError::NotUp(0))]);
+}
+
+/// Returns the trace hash of a stored scenario after two seconds, which must be the same with and without checkers.
+fn hash_of_stored(lists: serde_json::Value) -> u64 {
+    let mut scenario: Scenario = serde_json::from_value(lists).expect("a scenario");
+    scenario.until_us = Duration::from_secs(2);
+    let checked = check_and_trace(&scenario, &mut |_| ()).expect("the scenario is valid");
+    let mut sim = start(scenario);
+    sim.run_to_end();
+    assert_eq!(checked.sim.trace_hash(), sim.trace_hash(), "the checkers changed the order");
+    sim.trace_hash()
+}
+
+#[test]
+fn actions_of_one_instant_run_in_list_order_after_stored_conditions() {
+    let write = Act::Set { node: 4, key: "k".into(), value: 1.into() };
+    let restart = Act::OutboundOnly { node: 4 };
+    let applied = |acts: [&Act; 2]| {
+        let mut sim = start(Scenario::default());
+        run_for(&mut sim, 1_000);
+        acts.into_iter().for_each(|act| apply(&mut sim, act.clone()));
+        run_for(&mut sim, 1_000);
+        sim.trace_hash()
+    };
+    let write_first = applied([&write, &restart]);
+    let restart_first = applied([&restart, &write]);
+    assert_ne!(write_first, restart_first);
+
+    let timed = |act: &Act| serde_json::json!({"at_us": 1_000_000, "act": act});
+    assert_eq!(hash_of_stored(serde_json::json!({"acts": [timed(&write), timed(&restart)]})), write_first);
+    assert_eq!(hash_of_stored(serde_json::json!({"acts": [timed(&restart), timed(&write)]})), restart_first);
+    let two_lists = serde_json::json!({
+        "acts": [timed(&write)],
+        "conditions": [{"at_us": 1_000_000, "condition": restart}],
+    });
+    assert_eq!(hash_of_stored(two_lists), restart_first);
+}
+
+#[test]
+fn two_full_lists_keep_their_orders_and_are_saved_as_one() {
+    let nodes = || (0..10_000).map(|number| number % 5);
+    let acts: Vec<_> =
+        nodes().map(|node| serde_json::json!({"at_us": 1, "act": Act::Crash { node }})).collect();
+    let conditions: Vec<_> =
+        nodes().map(|node| serde_json::json!({"at_us": 1, "condition": Act::Public { node }})).collect();
+    let scenario: Scenario =
+        serde_json::from_value(serde_json::json!({"acts": acts, "conditions": conditions}))
+            .expect("a scenario");
+    assert_eq!(scenario.check(), Ok(()));
+    let expected = nodes().map(|node| Act::Public { node }).chain(nodes().map(|node| Act::Crash { node }));
+    assert!(scenario.acts.iter().map(|timed| timed.act.clone()).eq(expected));
+    let saved = serde_json::to_value(&scenario).expect("scenarios are serializable");
+    assert_eq!(saved.get("conditions"), None);
+    assert_eq!(serde_json::from_value::<Scenario>(saved).expect("a scenario"), scenario);
+}
+
+#[test]
+fn applied_action_follows_the_scheduled_ones_of_its_instant() {
+    let mut scenario = Scenario::default();
+    scenario.schedule(Duration::ZERO, Act::Crash { node: 0 });
+    let mut sim = start(scenario);
+    assert_eq!(sim.apply(Act::Crash { node: 0 }), Err(ActError::NotUp(0)));
+}
+
+#[test]
+fn checked_run_reports_refused_actions() {
+    let mut scenario = Scenario::default();
+    scenario.until_us = Duration::from_secs(1);
+    scenario.schedule(Duration::ZERO, Act::Rollout(RolloutStep::StopConsumer { node: 0, consumer: 0 }));
+    let run = check_and_trace(&scenario, &mut |_| ()).expect("the scenario is valid");
+    assert!(matches!(run.sim.acts_refused(), [(_, ActError::Rollout(_))]), "{:?}", run.sim.acts_refused());
 }
 
 #[test]

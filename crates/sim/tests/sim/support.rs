@@ -4,7 +4,7 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Status, Store, TraceEvent};
 use rumormill_sim::checkers::agreement::{first_difference, readings};
 use rumormill_sim::nightly::is_nightly;
-use rumormill_sim::{Act, Condition, Scenario, Sim};
+use rumormill_sim::{Act, Scenario, Sim};
 
 /// Returns the first `per_commit` cases, or all of them if `RUMORMILL_NIGHTLY` is 1.
 pub(crate) fn cases<T>(per_commit: usize, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
@@ -94,10 +94,6 @@ pub(crate) fn readings_agree(sim: &Sim) -> Vec<(String, String)> {
     assert_eq!(first_difference(sim, |_| true), None);
     let first = sim.iter().find(|node| node.up).expect("a node is up");
     readings(sim, first.index).expect("the node is running")
-}
-
-pub(crate) fn impose(sim: &mut Sim, condition: Condition) {
-    sim.apply_condition(condition).expect("the condition is valid");
 }
 
 /// Takes the trace, and returns a member each time that a node gave it one of these statuses.

@@ -1,10 +1,7 @@
 use crate::support::{cases, ms, start, swarm_seeds};
 use rumormill_core::Duration;
 use rumormill_sim::checkers::check_and_trace;
-use rumormill_sim::{
-    Condition, ExtendedScenario, Scenario, Sim, check, check_extended, check_extended_until_settled,
-    check_until_settled, swarm,
-};
+use rumormill_sim::{Act, Scenario, Sim, Timed, check, check_until_settled, swarm};
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
@@ -123,17 +120,17 @@ const REGRESSIONS: [&str; 49] = [
 #[ignore = "second tier"]
 fn regression_scenarios_violate_no_property() {
     for text in REGRESSIONS {
-        let scenario: ExtendedScenario = serde_json::from_str(text).expect("a scenario");
-        let checked = check_extended(&scenario).expect("the scenario is valid");
-        assert_eq!(checked.violation, None, "{}", scenario.base.name);
+        let scenario: Scenario = serde_json::from_str(text).expect("a scenario");
+        let checked = check(&scenario).expect("the scenario is valid");
+        assert_eq!(checked.violation, None, "{}", scenario.name);
     }
 }
 
-fn check_swarm(seeds: std::ops::Range<u64>, generate: fn(u64) -> ExtendedScenario) {
+fn check_swarm(seeds: std::ops::Range<u64>, generate: fn(u64) -> Scenario) {
     let count = seeds.end - seeds.start;
     let mut settled = 0;
     for seed in seeds {
-        let checked = check_extended_until_settled(&generate(seed)).expect("generated scenarios are valid");
+        let checked = check_until_settled(&generate(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         settled += u64::from(checked.settled);
     }
@@ -143,7 +140,7 @@ fn check_swarm(seeds: std::ops::Range<u64>, generate: fn(u64) -> ExtendedScenari
 #[test]
 #[ignore = "second tier"]
 fn every_property_holds_in_the_swarm() {
-    check_swarm(swarm_seeds(60, 300), swarm::extended_scenario);
+    check_swarm(swarm_seeds(60, 300), swarm::infrastructure_scenario);
 }
 
 #[test]
@@ -188,11 +185,11 @@ fn every_property_holds_with_thousands_of_keys() {
 #[ignore = "second tier"]
 fn every_property_holds_with_growing_batches() {
     for seed in cases(1, [7, 3, 6, 16, 18, 19]) {
-        let mut scenario = ExtendedScenario::from(swarm::large_scenario(seed));
+        let mut scenario = swarm::large_scenario(seed);
         // Only a batch of at least 4 KiB gets the receipt that lets the next one grow.
-        scenario.base.limits.page_bytes = 5_000;
-        scenario.schedule(Duration::ZERO, Condition::GrowingBatches);
-        let checked = check_extended_until_settled(&scenario).expect("generated scenarios are valid");
+        scenario.limits.page_bytes = 5_000;
+        scenario.acts.insert(0, Timed { at_us: Duration::ZERO, act: Act::GrowingBatches });
+        let checked = check_until_settled(&scenario).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         assert!(checked.settled, "seed {seed}: {checked:?}");
     }
@@ -235,9 +232,9 @@ fn checkers_do_not_affect_the_run() {
 fn checked_run_has_the_trace_of_a_plain_run() {
     for seed in swarm_seeds(8, 200) {
         let mut scenario =
-            if seed % 4 == 0 { swarm::rollout_scenario(seed) } else { swarm::extended_scenario(seed) };
-        scenario.base.until_us = scenario.base.until_us.min(ms(20_000));
-        let mut plain = Sim::extended(scenario.clone()).expect("the scenario is valid");
+            if seed % 4 == 0 { swarm::rollout_scenario(seed) } else { swarm::infrastructure_scenario(seed) };
+        scenario.until_us = scenario.until_us.min(ms(20_000));
+        let mut plain = Sim::new(scenario.clone()).expect("the scenario is valid");
         plain.keep_trace(u32::MAX);
         plain.run_to_end();
         let mut records = Vec::new();

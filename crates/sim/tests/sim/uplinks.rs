@@ -2,12 +2,12 @@ use crate::nat::hubs_and_spokes;
 use crate::support::*;
 use rumormill_core::rng::Rng;
 use rumormill_core::{Event, Status, TraceEvent};
-use rumormill_sim::{Act, Condition, Sim};
+use rumormill_sim::{Act, Sim};
 
 const SITE: u32 = 2;
 
 fn limit_uplink(sim: &mut Sim, node: u32, down_bytes_per_s: u32, up_bytes_per_s: u32) {
-    impose(sim, Condition::Uplink { node, down_bytes_per_s, up_bytes_per_s });
+    apply(sim, Act::Uplink { node, down_bytes_per_s, up_bytes_per_s });
 }
 
 fn has_converged(sim: &Sim) -> bool {
@@ -130,7 +130,7 @@ fn handoff_continues_while_a_frame_is_arriving_at_either_kind_of_peer() {
 
 fn metered_cluster() -> Sim {
     let mut sim = hubs_and_spokes(2, 2);
-    impose(&mut sim, Condition::Heartbeat { node: SITE, interval_us: ms(30_000) });
+    apply(&mut sim, Act::Heartbeat { node: SITE, interval_us: ms(30_000) });
     run_for(&mut sim, 5_000);
     sim
 }
@@ -163,7 +163,7 @@ fn heartbeat_delays_the_detection_of_only_its_site() {
 #[test]
 fn write_at_a_metered_site_reveals_a_lost_mapping_immediately() {
     let mut sim = metered_cluster();
-    impose(&mut sim, Condition::ForgetMappings { node: SITE });
+    apply(&mut sim, Act::ForgetMappings { node: SITE });
     increment(&mut sim, SITE);
     within(&mut sim, 6_000, "replicated", |sim| counter_is(sim, 1));
 }

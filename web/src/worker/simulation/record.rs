@@ -9,7 +9,7 @@ use crate::worker::simulation::frames;
 use crate::worker::simulation::run::Run;
 use crate::worker::simulation::timeline::Timeline;
 use rumormill_core::{Duration, Instant};
-use rumormill_sim::{ExtendedScenario, Scenario};
+use rumormill_sim::Scenario;
 
 /// Maximum number of trace records in an export. A longer trace keeps its last records and states how many
 /// were omitted.
@@ -21,8 +21,8 @@ const BATCH: u32 = 100_000;
 /// Collects the current simulation's operations, node table and scenario file for export.
 pub(super) fn record(timeline: &Timeline) -> Record {
     let run = &timeline.run;
-    let mut scenario = run.sim.recorded_extended();
-    scenario.base.until_us = Duration::from_micros(run.now_us());
+    let mut scenario = run.sim.recorded();
+    scenario.until_us = Duration::from_micros(run.now_us());
     Record {
         now_us: run.now_us(),
         log: timeline.log(),
@@ -32,7 +32,7 @@ pub(super) fn record(timeline: &Timeline) -> Record {
 }
 
 /// Formats a scenario as YAML with one line per field and action. Values are JSON, which is valid YAML.
-fn yaml(scenario: &ExtendedScenario) -> String {
+fn yaml(scenario: &Scenario) -> String {
     let serde_json::Value::Object(parts) =
         serde_json::to_value(scenario).expect("scenarios are serialisable")
     else {
@@ -122,7 +122,7 @@ mod tests {
         let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect(line)).collect();
         assert!(records.len() > 1_000);
 
-        let mut sim = Sim::extended(run_of(&kept.scenario)).expect("a valid scenario");
+        let mut sim = Sim::new(run_of(&kept.scenario)).expect("a valid scenario");
         sim.run_to_end();
         assert_eq!(sim.trace_hash(), replayed.hash);
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
@@ -170,7 +170,7 @@ mod tests {
     }
 
     /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.
-    fn run_of(text: &str) -> ExtendedScenario {
+    fn run_of(text: &str) -> Scenario {
         let mut json = serde_json::Map::new();
         let mut list = "";
         for line in text.lines() {
@@ -188,6 +188,21 @@ mod tests {
     }
 
     #[test]
+    fn scenario_file_keeps_the_order_of_operations_at_one_instant() {
+        let write = Operation::Write { node: 4, key: "k".into(), value: "a".into() };
+        let script =
+            [write, Operation::OutboundOnly(4)].map(|operation| TimedOperation::new(500_000, operation));
+        let mut timeline = Timeline::new(1, Scenario::default(), script.to_vec()).expect("the run starts");
+        timeline.advance(2_000_000, u32::MAX, || false);
+        let exported = record(&timeline);
+        let replayed =
+            rerun(Scenario::default(), &script, exported.now_us, false).expect("the run can be replayed");
+        let mut sim = Sim::new(run_of(&exported.scenario)).expect("a valid scenario");
+        sim.run_to_end();
+        assert_eq!(sim.trace_hash(), replayed.hash);
+    }
+
+    #[test]
     fn scenario_file_repeats_a_run_with_rollouts() {
         let preset = presets::find("rollout").expect("the preset exists");
         let scenario = preset.setup.scenario().expect("presets are valid");
@@ -196,7 +211,7 @@ mod tests {
         let exported = record(&timeline);
         let replayed =
             rerun(scenario, &exported.log, exported.now_us, false).expect("the run can be replayed");
-        let mut sim = Sim::extended(run_of(&exported.scenario)).expect("a valid scenario");
+        let mut sim = Sim::new(run_of(&exported.scenario)).expect("a valid scenario");
         sim.run_to_end();
         assert_eq!(sim.trace_hash(), replayed.hash);
     }

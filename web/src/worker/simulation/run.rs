@@ -1,6 +1,6 @@
 //! The state of a simulation at one point in time. The `timeline` module handles its history and seeking.
 
-use crate::protocol::operation::{SimInput, split, to_sim_input};
+use crate::protocol::operation::{split, to_acts};
 use crate::protocol::{Operation, Sample, WRITES_MAX};
 use crate::worker::simulation::missing_write::LossLog;
 use crate::worker::simulation::service_log::ServiceLog;
@@ -113,13 +113,8 @@ impl Run {
             Operation::Heal => Vec::new(),
             _ => self.groups.clone(),
         };
-        match to_sim_input(operation, &groups) {
-            SimInput::Act(act) => self.sim.apply(act).map_err(|error| error.to_string())?,
-            SimInput::Conditions(conditions) => {
-                for condition in conditions {
-                    self.sim.apply_condition(condition).map_err(|error| error.to_string())?;
-                }
-            }
+        for act in to_acts(operation, &groups) {
+            self.sim.apply(act).map_err(|error| error.to_string())?;
         }
         self.groups = groups;
         if let Some(log) = &mut self.service_log {

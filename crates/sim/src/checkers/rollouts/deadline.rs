@@ -4,7 +4,7 @@
 
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
-use crate::scenario::{Act, ExtendedScenario, PPM};
+use crate::scenario::{Act, PPM, Scenario};
 use rumormill_core::{Duration, Instant, NodeId};
 use rumormill_rollout::RolloutId;
 use std::collections::BTreeMap;
@@ -30,9 +30,9 @@ struct StagedValueUse {
 }
 
 impl RolloutDeadlineChecker {
-    pub(super) fn for_scenario(scenario: &ExtendedScenario) -> Self {
+    pub(super) fn for_scenario(scenario: &Scenario) -> Self {
         let mut clock_rate_min = PPM;
-        for timed in &scenario.base.acts {
+        for timed in &scenario.acts {
             if let Act::Drift { ppm, .. } = timed.act {
                 clock_rate_min = clock_rate_min.min(PPM.saturating_add_signed(ppm));
             }

@@ -11,10 +11,10 @@ mod progress;
 pub(crate) mod live_participants;
 
 use super::Checker;
-use crate::scenario::ExtendedScenario;
+use crate::scenario::Scenario;
 
 /// Returns the checkers of G1 to G8. Each of their messages starts with `G` and the number of the guarantee.
-pub(super) fn rollout_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
+pub(super) fn rollout_checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
     if scenario.rollout_steps().next().is_none() {
         return Vec::new();
     }

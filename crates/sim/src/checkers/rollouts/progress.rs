@@ -4,7 +4,7 @@
 use crate::checkers::Bounds;
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
-use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep, ServiceBehaviour};
+use crate::scenario::{Act, RolloutStep, Scenario, ServiceBehaviour};
 use rumormill_core::state::hlc::AHEAD_MAX;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant};
@@ -27,7 +27,7 @@ struct PendingRollout {
 }
 
 impl RolloutProgressChecker {
-    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+    pub(super) fn new(scenario: &Scenario) -> Self {
         Self {
             allowed_wave_overhead: allowed_wave_overhead(scenario),
             latest_versions: BTreeMap::new(),
@@ -37,28 +37,20 @@ impl RolloutProgressChecker {
 }
 
 /// Returns the time that a wave may take beyond its soak, unless the scenario has faults or harmful values.
-fn allowed_wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
-    let base = &scenario.base;
-    for timed in &base.acts {
-        match timed.act {
-            Act::Set { .. } => {}
-            Act::Clock { skew_us, .. }
-                if timed.at_us.is_zero() && skew_us.unsigned_abs() < AHEAD_MAX.as_micros() / 2 => {}
-            _ => return None,
-        }
-    }
+fn allowed_wave_overhead(scenario: &Scenario) -> Option<Duration> {
     let mut machine_delay = Duration::ZERO;
     let mut service = ServiceBehaviour::default();
     let mut warm_up = None;
     let mut keys = BTreeSet::new();
-    for timed in &scenario.conditions {
-        match timed.condition {
-            Condition::Rollout(RolloutStep::Start { .. }) => {}
+    for timed in &scenario.acts {
+        match timed.act {
+            Act::Set { .. } | Act::Rollout(RolloutStep::Start { .. }) => {}
             _ if !timed.at_us.is_zero() => return None,
-            Condition::Rollout(RolloutStep::RelayOnly { .. } | RolloutStep::OmitRule(_)) => {}
-            Condition::Rollout(RolloutStep::Service(behaviour)) => service = behaviour,
-            Condition::Rollout(RolloutStep::Options(options)) => warm_up = options.warm_up_us,
-            Condition::Rollout(RolloutStep::Deploy { ref key, command_us, check_us, .. }) => {
+            Act::Clock { skew_us, .. } if skew_us.unsigned_abs() < AHEAD_MAX.as_micros() / 2 => {}
+            Act::Rollout(RolloutStep::RelayOnly { .. } | RolloutStep::OmitRule(_)) => {}
+            Act::Rollout(RolloutStep::Service(behaviour)) => service = behaviour,
+            Act::Rollout(RolloutStep::Options(options)) => warm_up = options.warm_up_us,
+            Act::Rollout(RolloutStep::Deploy { ref key, command_us, check_us, .. }) => {
                 keys.insert(key);
                 machine_delay = machine_delay.max((command_us + check_us) * 2);
             }
@@ -70,10 +62,13 @@ fn allowed_wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
         return None;
     }
     machine_delay = machine_delay + warm_up.unwrap_or_default() + service.startup_us;
-    Some(machine_delay + Bounds::of(&base.tuning, &base.network, base.nodes, Duration::ZERO)?.equal)
+    Some(
+        machine_delay
+            + Bounds::of(&scenario.tuning, &scenario.network, scenario.nodes, Duration::ZERO)?.equal,
+    )
 }
 
-fn is_restart_covered(warm_up: Option<Duration>, startup: Duration, scenario: &ExtendedScenario) -> bool {
+fn is_restart_covered(warm_up: Option<Duration>, startup: Duration, scenario: &Scenario) -> bool {
     // A consumer may have to finish one command before it runs the next.
     let outage_max = scenario.consumer_command_duration_max() * 2 + startup + POLL_DELAY_MAX;
     match warm_up {

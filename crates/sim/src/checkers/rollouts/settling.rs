@@ -6,7 +6,7 @@
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::Machine;
 use crate::machine::{MachineEvent, MachineRecord};
-use crate::scenario::ExtendedScenario;
+use crate::scenario::Scenario;
 use rumormill_core::{Duration, Store, Writer};
 use rumormill_rollout::{RolloutId, Stage, Status, planned_keys};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ pub(super) struct RolloutSettlingChecker {
 }
 
 impl RolloutSettlingChecker {
-    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+    pub(super) fn new(scenario: &Scenario) -> Self {
         Self {
             consumer_command_duration_max: scenario.consumer_command_duration_max(),
             deadline_max: Duration::ZERO,

@@ -3,12 +3,12 @@ mod participants;
 /// Services that restart, keep crashing or need a repair.
 mod services;
 
-use crate::support::{apply, at, engine, engines, impose, ms, run_for, set, start, within};
+use crate::support::{apply, at, engine, engines, ms, run_for, set, start, within};
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
+use rumormill_sim::shrink::Shrunken;
 use rumormill_sim::{
-    Act, Condition, Defect, ExtendedScenario, RolloutRule, RolloutStep, Scenario, Sim, Symptom,
-    check_extended_until_settled, shrink,
+    Act, Defect, RolloutRule, RolloutStep, Scenario, Sim, Symptom, check_until_settled, shrink,
 };
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ enum Guarantee {
 }
 
 fn step(sim: &mut Sim, step: RolloutStep) {
-    impose(sim, Condition::Rollout(step));
+    apply(sim, Act::Rollout(step));
 }
 
 fn deploy(command_ms: u64, check_ms: u64) -> RolloutStep {
@@ -111,18 +111,18 @@ fn is_committed(sim: &Sim) -> bool {
 }
 
 /// Runs the scenario, and returns the number of the first [`Guarantee`] that it violates.
-fn violated_guarantee(scenario: &ExtendedScenario) -> Option<u8> {
-    let checked = check_extended_until_settled(scenario).expect("the scenario is valid");
+fn violated_guarantee(scenario: &Scenario) -> Option<u8> {
+    let checked = check_until_settled(scenario).expect("the scenario is valid");
     assert!(checked.settled || checked.violation.is_some(), "the run ended too early");
     let violation = checked.violation?;
     Some(violation.rollout_guarantee().unwrap_or_else(|| panic!("{violation}")))
 }
 
 /// Checks that the run is safe with the rule and violates `guarantee` without it. Returns the failing scenario.
-fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: Guarantee) -> ExtendedScenario {
-    let mut scenario = sim.recorded_extended();
+fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: Guarantee) -> Scenario {
+    let mut scenario = sim.recorded();
     assert_eq!(violated_guarantee(&scenario), None);
-    scenario.schedule(ms(0), Condition::Rollout(RolloutStep::OmitRule(rule)));
+    scenario.schedule(ms(0), Act::Rollout(RolloutStep::OmitRule(rule)));
     assert_eq!(violated_guarantee(&scenario), Some(guarantee as u8), "expected {guarantee:?}");
     scenario
 }
@@ -207,7 +207,7 @@ fn commit_that_is_lost_with_its_writer_is_repeated() {
     assert!(is_staged(&sim));
     within(&mut sim, 5_000, "stable", |sim| !is_staged(sim));
     assert_eq!(users_of(&sim, "new"), [1, 2]);
-    assert_eq!(violated_guarantee(&sim.recorded_extended()), None);
+    assert_eq!(violated_guarantee(&sim.recorded()), None);
 }
 
 #[test]
@@ -329,10 +329,14 @@ fn shrinking_removes_the_steps_that_a_violation_does_not_need() {
     step(&mut sim, defect(Symptom::Rejected, 0));
     step(&mut sim, rollout("bad"));
     let scenario = check_rule(&sim, RolloutRule::Confirmation, Guarantee::EarlierWavesSoak);
-    let (smaller, violation) = shrink::shrink_extended(&scenario, 200).expect("the scenario fails");
+    let Shrunken { scenario: smaller, violation, .. } =
+        shrink::shrink(&scenario, 200).expect("the scenario fails");
     assert_eq!(violation.rollout_guarantee(), Some(Guarantee::EarlierWavesSoak as u8));
-    assert_eq!(smaller.base.nodes, 3);
-    assert_eq!(smaller.conditions.len(), scenario.conditions.len() - 1);
+    assert_eq!(smaller.nodes, 2, "two waves need two nodes");
+    let steps = |scenario: &Scenario| {
+        scenario.acts.iter().filter(|timed| matches!(timed.act, Act::Rollout(_))).count()
+    };
+    assert_eq!(steps(&smaller), steps(&scenario) - 1);
 }
 
 #[test]
@@ -340,10 +344,9 @@ fn rollout_continues_identically_in_a_clone_and_in_a_replay() {
     let mut sim = cluster(5);
     step(&mut sim, rollout("new"));
     run_for(&mut sim, 4_000);
-    assert!(sim.apply_condition(Condition::Rollout(rollout("other"))).is_err());
-    let text = serde_json::to_string(&sim.recorded_extended()).expect("scenarios are serializable");
-    let replay =
-        Sim::extended(serde_json::from_str(&text).expect("the text is a scenario")).expect("it is valid");
+    assert!(sim.apply(Act::Rollout(rollout("other"))).is_err());
+    let text = serde_json::to_string(&sim.recorded()).expect("scenarios are serializable");
+    let replay = Sim::new(serde_json::from_str(&text).expect("the text is a scenario")).expect("it is valid");
     let clone = sim.clone();
     sim.run_until(at(20_000), u32::MAX);
     assert!(is_committed(&sim));
@@ -367,7 +370,7 @@ fn invalid_and_inapplicable_steps_are_refused() {
         (rollout("new"), "participant is unavailable"),
     ];
     for (step, expected) in cases {
-        let error = sim.apply_condition(Condition::Rollout(step)).expect_err(expected);
+        let error = sim.apply(Act::Rollout(step)).expect_err(expected);
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

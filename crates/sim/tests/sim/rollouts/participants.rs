@@ -5,7 +5,7 @@ use super::{
 use crate::support::{apply, engine, ms, run_for, set, within};
 use rumormill_core::store::Key;
 use rumormill_rollout::{Cause, Stage, Status};
-use rumormill_sim::{Act, Condition, RolloutRule, RolloutStep, Sim, Symptom, swarm};
+use rumormill_sim::{Act, RolloutRule, RolloutStep, Sim, Symptom, swarm};
 
 /// Starts a rollout whose value halts each machine 24 s after its arrival, which is 4 s after the end of its soak.
 fn roll_out_late_death() -> Sim {
@@ -33,7 +33,7 @@ fn without_live_participants_a_late_death_spreads() {
 fn swarm_detects_the_omission_of_live_participants() {
     let violates_guarantee = |seed| {
         let mut scenario = swarm::rollout_scenario(seed);
-        scenario.schedule(ms(0), Condition::Rollout(RolloutStep::OmitRule(RolloutRule::LiveParticipants)));
+        scenario.schedule(ms(0), Act::Rollout(RolloutStep::OmitRule(RolloutRule::LiveParticipants)));
         violated_guarantee(&scenario) == Some(Guarantee::LiveParticipants as u8)
     };
     assert!((0..500).any(violates_guarantee));

@@ -1,12 +1,12 @@
 //! Reads and validates scenario files in YAML or JSON.
 
 use crate::support::input;
-use rumormill_sim::{ExtendedScenario, Scenario};
+use rumormill_sim::Scenario;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 
 /// Reads a scenario. The error contains the path, the problem and the allowed values.
-pub(crate) fn read(path: &Path) -> Result<ExtendedScenario, String> {
+pub(crate) fn read(path: &Path) -> Result<Scenario, String> {
     input::read_text_file(path)
         .and_then(|text| parse(&text))
         .map_err(|why| format!("{}: {why}", path.display()))
@@ -14,20 +14,16 @@ pub(crate) fn read(path: &Path) -> Result<ExtendedScenario, String> {
 
 /// Parses a scenario. JSON is a subset of YAML, so one parser handles both. Converting through a JSON value
 /// gives faults the same representation in both formats.
-fn parse(text: &str) -> Result<ExtendedScenario, String> {
+fn parse(text: &str) -> Result<Scenario, String> {
     let mut value: serde_json::Value = serde_saphyr::from_str(text).map_err(|error| {
         format!("invalid YAML or JSON: {}", error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
     })?;
     // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
-    let conditions = value.as_object_mut().and_then(|fields| fields.remove("conditions"));
-    let mut scenario = ExtendedScenario::from(deserialize::<Scenario>(value)?);
-    if let Some(conditions) = conditions {
-        scenario.conditions = deserialize(conditions).map_err(|error| format!("conditions: {error}"))?;
-    }
+    let mut scenario: Scenario = deserialize(value)?;
     for (index, act) in acts.unwrap_or_default().into_iter().enumerate() {
         let act = deserialize(act).map_err(|error| format!("act {index}: {error}"))?;
-        scenario.base.acts.push(act);
+        scenario.acts.push(act);
     }
     scenario.check().map_err(|error| error.to_string())?;
     Ok(scenario)
@@ -51,7 +47,7 @@ mod tests {
         let yaml =
             "nodes: 3\nacts:\n  - at_us: 1000\n    act: {crash: {node: 1}}\n  - {at_us: 2000, act: heal}\n";
         let scenario = parse(yaml).expect("valid scenario");
-        assert_eq!((scenario.base.nodes, scenario.base.acts.len()), (3, 2));
+        assert_eq!((scenario.nodes, scenario.acts.len()), (3, 2));
         let json = serde_json::to_string(&scenario).expect("scenarios encode");
         assert_eq!(parse(&json), Ok(scenario));
     }
@@ -75,9 +71,16 @@ mod tests {
         let text = std::fs::read_to_string(&path).expect("read file");
         let before: Value = serde_saphyr::from_str(&text).expect("valid YAML");
         let scenario = read(&path).expect("valid scenario");
-        assert_eq!((scenario.base.nodes, scenario.base.acts.len()), (5, 18));
+        assert_eq!((scenario.nodes, scenario.acts.len()), (5, 18));
         let now = serde_json::to_value(&scenario).expect("scenarios encode");
         assert!(has_all(&now, &before), "{now} is missing fields of {before}");
+    }
+
+    #[test]
+    fn conditions_of_a_released_file_precede_its_actions() {
+        let old = "acts: [{at_us: 5, act: heal}]\nconditions: [{at_us: 5, condition: growing-batches}]";
+        let new = "acts: [{at_us: 5, act: growing-batches}, {at_us: 5, act: heal}]";
+        assert_eq!(parse(old).expect("valid scenario"), parse(new).expect("valid scenario"));
     }
 
     #[test]
@@ -90,6 +93,8 @@ mod tests {
             ("acts: [{at_us: 1, act: {crash: {node: 9}}}]", "nodes are numbered 0 to 4"),
             ("nodes: 0", "1 to 10000 are allowed"),
             ("nods: 3", "unknown field `nods`, expected one of `name`"),
+            ("tuning: {fanout: many}", "tuning.fanout: invalid type"),
+            ("conditions: [{at_us: 1, condition: quake}]", "conditions[0].condition: unknown variant"),
             ("nodes: [", "invalid YAML or JSON"),
         ] {
             let error = parse(text).expect_err(text);

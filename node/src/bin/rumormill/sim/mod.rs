@@ -14,7 +14,7 @@ use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, SeedResults};
 use rumormill_sim::checkers::TracedRun;
-use rumormill_sim::{ExtendedScenario, shrink, swarm};
+use rumormill_sim::{Scenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -63,12 +63,12 @@ struct SavedScenario {
 
 fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
     let scenario = file::read(&args.scenario).map_err(ExitError::usage)?;
-    let end = scenario.base.seed.checked_add(1);
-    let own = end.map(|end| SeedRange { first: scenario.base.seed, end });
+    let end = scenario.seed.checked_add(1);
+    let own = end.map(|end| SeedRange { first: scenario.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
         ExitError::usage(format!(
             "the scenario's seed {} is too large; use a smaller seed or pass --seeds",
-            scenario.base.seed
+            scenario.seed
         ))
     })?;
     if seeds.end - seeds.first == 1 {
@@ -78,20 +78,20 @@ fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
     report_results(summary, None, args.json)
 }
 
-fn run_single_seed(scenario: ExtendedScenario, args: &SimRunArgs) -> anyhow::Result<()> {
+fn run_single_seed(scenario: Scenario, args: &SimRunArgs) -> anyhow::Result<()> {
     let started = Instant::now();
     let TracedRun { checked, sim } = trace::run_traced(&scenario, args.trace.as_deref())?;
-    for refused in sim.refused_conditions() {
-        eprintln!("condition {} was refused: {}", refused.index, refused.error);
+    for (timed, error) in sim.acts_refused() {
+        eprintln!("the action at {} was refused: {error}", timed.at_us);
     }
     let mut summary = SeedResults { elapsed: started.elapsed(), ..SeedResults::default() };
     summary.record(scenario, checked);
     report_results(summary, Some(sim.trace_hash()), args.json)
 }
 
-fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+fn with_seed(scenario: &Scenario, seed: u64) -> Scenario {
     let mut scenario = scenario.clone();
-    scenario.base.seed = seed;
+    scenario.seed = seed;
     scenario
 }
 
@@ -102,10 +102,10 @@ fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     let seeds = args.seeds.unwrap_or_else(|| SeedRange { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
     let draw = |seed| match args {
-        SwarmArgs { large_stores: true, .. } => swarm::large_scenario(seed).into(),
+        SwarmArgs { large_stores: true, .. } => swarm::large_scenario(seed),
         SwarmArgs { rollouts: true, .. } => swarm::rollout_scenario(seed),
-        SwarmArgs { power_failures: true, .. } => swarm::power_scenario(seed).into(),
-        _ => swarm::extended_scenario(seed),
+        SwarmArgs { power_failures: true, .. } => swarm::power_scenario(seed),
+        _ => swarm::infrastructure_scenario(seed),
     };
     report_results(play::run_seeds(seeds, until, draw), None, args.json)
 }
@@ -124,23 +124,20 @@ fn report_results(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow
 /// Shrinks the failing scenario and saves it to a file.
 fn shrink_and_save(failure: &Failure) -> anyhow::Result<Finding> {
     let Failure { scenario, violation } = failure;
-    eprintln!("seed {}: {violation}; shrinking the scenario …", scenario.base.seed);
-    let smaller = shrink::shrink_extended(scenario, shrink::RUNS_MAX);
+    eprintln!("seed {}: {violation}; shrinking the scenario …", scenario.seed);
+    let smaller = shrink::shrink(scenario, shrink::RUNS_MAX);
     let (scenario, violation) = match &smaller {
-        Some((scenario, violation)) => (scenario, violation),
+        Some(smaller) => (&smaller.scenario, &smaller.violation),
         None => (scenario, violation),
     };
     let saved = save_scenario(scenario, &[PathBuf::from("."), std::env::temp_dir()])?;
-    Ok(Finding { seed: scenario.base.seed, violation: violation.clone(), saved })
+    Ok(Finding { seed: scenario.seed, violation: violation.clone(), saved })
 }
 
 /// Writes `scenario` to the first writable directory in `directories`. If there is none, prints it to stderr so
 /// that the finding is not lost.
-fn save_scenario(
-    scenario: &ExtendedScenario,
-    directories: &[PathBuf],
-) -> anyhow::Result<Option<SavedScenario>> {
-    let name = format!("rumormill-seed-{}.json", scenario.base.seed);
+fn save_scenario(scenario: &Scenario, directories: &[PathBuf]) -> anyhow::Result<Option<SavedScenario>> {
+    let name = format!("rumormill-seed-{}.json", scenario.seed);
     let text = serde_json::to_string_pretty(scenario)?;
     for path in directories.iter().map(|directory| directory.join(&name)) {
         match std::fs::write(&path, &text) {

@@ -1,7 +1,7 @@
 //! Runs a range of seeds in parallel on all cores, stopping at the first failure.
 
 use crate::args::sim::SeedRange;
-use rumormill_sim::{Checked, ExtendedScenario, Violation, check_extended, check_extended_until_settled};
+use rumormill_sim::{Checked, Scenario, Violation, check, check_until_settled};
 use std::io::{IsTerminal, stderr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -23,7 +23,7 @@ pub(crate) struct SeedResults {
 /// A failing scenario and the property that it violates.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    pub(crate) scenario: ExtendedScenario,
+    pub(crate) scenario: Scenario,
     pub(crate) violation: Violation,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct Failure {
 pub(crate) fn run_seeds(
     seeds: SeedRange,
     until: Option<Instant>,
-    scenario: impl Fn(u64) -> ExtendedScenario + Sync,
+    scenario: impl Fn(u64) -> Scenario + Sync,
 ) -> SeedResults {
     let started = Instant::now();
     let threads = crate::support::threads::worker_count();
@@ -57,7 +57,7 @@ pub(crate) fn run_seeds(
                     // A single seed runs for the scenario's full duration. With several seeds, each run stops
                     // once the cluster has settled.
                     let single = seeds.end - seeds.first == 1;
-                    let run = if single { check_extended } else { check_extended_until_settled };
+                    let run = if single { check } else { check_until_settled };
                     let checked = run(&scenario).expect("the scenario was validated");
                     if sender.send((scenario, checked)).is_err() {
                         return;
@@ -81,11 +81,11 @@ pub(crate) fn run_seeds(
 }
 
 impl SeedResults {
-    pub(crate) fn record(&mut self, scenario: ExtendedScenario, checked: Checked) {
+    pub(crate) fn record(&mut self, scenario: Scenario, checked: Checked) {
         self.seed_count += 1;
         self.settled_runs += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };
-        if self.failure.as_ref().is_none_or(|known| scenario.base.seed < known.scenario.base.seed) {
+        if self.failure.as_ref().is_none_or(|known| scenario.seed < known.scenario.seed) {
             self.failure = Some(Failure { scenario, violation });
         }
     }

@@ -1,7 +1,7 @@
 //! Checks a single run, computes its trace hash, and writes its trace file for the dashboard's Replay view.
 
 use anyhow::Context;
-use rumormill_sim::ExtendedScenario;
+use rumormill_sim::Scenario;
 use rumormill_sim::checkers::{TracedRun, check_and_trace};
 use serde::Serialize;
 use std::fs::File;
@@ -9,11 +9,11 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 
 /// Runs `scenario` to its end with all checkers. Also writes the trace to `file`, if given.
-pub(crate) fn run_traced(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<TracedRun> {
+pub(crate) fn run_traced(scenario: &Scenario, file: Option<&Path>) -> anyhow::Result<TracedRun> {
     let Some(path) = file else { return Ok(check_and_trace(scenario, &mut |_| ())?) };
     let failed = || format!("failed to write {}", path.display());
     let mut file = BufWriter::new(File::create(path).with_context(failed)?);
-    let header = scenario.base.trace_header(&format!("the scenario “{}”", scenario.base.name));
+    let header = scenario.trace_header(&format!("the scenario “{}”", scenario.name));
     write_line(&mut file, &header).with_context(failed)?;
     let mut written = Ok(());
     let run = check_and_trace(scenario, &mut |record| {
@@ -36,15 +36,14 @@ mod tests {
     use super::*;
     use rumormill_core::event::TraceHeader;
     use rumormill_core::{Duration, TraceRecord};
-    use rumormill_sim::Scenario;
 
     #[test]
     fn trace_file_has_header_and_does_not_change_hash() {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
-        let with = run_traced(&scenario.clone().into(), Some(&path)).unwrap();
-        let without = run_traced(&scenario.clone().into(), None).unwrap();
+        let with = run_traced(&scenario, Some(&path)).unwrap();
+        let without = run_traced(&scenario, None).unwrap();
         assert_eq!(with.sim.trace_hash(), without.sim.trace_hash());
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::remove_file(&path).unwrap();
@@ -60,8 +59,8 @@ mod tests {
 
     #[test]
     fn write_error_names_the_file() {
-        let error = run_traced(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl")))
-            .unwrap_err();
+        let error =
+            run_traced(&Scenario::default(), Some(Path::new("/no/such/folder/trace.jsonl"))).unwrap_err();
         assert!(format!("{error:#}").contains("/no/such/folder/trace.jsonl"), "{error:#}");
     }
 }
