@@ -73,7 +73,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         }
         self.run_count += 1;
         let found = (self.find_violation)(&candidate);
-        let Some(violation) = found.filter(|found| found.is_same_kind(&self.violation)) else {
+        let Some(violation) = found.filter(|found| found.property == self.violation.property) else {
             return false;
         };
         self.smallest_failing = candidate;

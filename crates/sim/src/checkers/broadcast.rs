@@ -4,9 +4,6 @@
 //! The check applies to the hybrid strategy on a lossless network, as long as the only actions are writes,
 //! zones, pauses and `outbound-only`. It tracks a write if no other write is in transit, the member lists have been stable for
 //! a few rounds, and all responsive nodes have noticed the paused ones.
-//!
-//! [`Property`] is released and cannot gain a variant, so violations are reported as
-//! [`Property::Convergence`].
 
 use super::{CheckContext, Checker, Property};
 use crate::scenario::{Act, Network, Scenario};
@@ -97,7 +94,7 @@ fn responsive_nodes_agree_on_members(sim: &Sim) -> bool {
 
 impl Checker for BroadcastChecker {
     fn property(&self) -> Property {
-        Property::Convergence
+        Property::Broadcast
     }
 
     fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {

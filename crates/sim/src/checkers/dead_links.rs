@@ -6,7 +6,7 @@ pub(super) struct DeadLinkChecker;
 
 impl Checker for DeadLinkChecker {
     fn property(&self) -> Property {
-        Property::Live
+        Property::DeadLinks
     }
 
     fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {

@@ -19,7 +19,7 @@ pub(super) struct DownMemberChecker {
 
 impl Checker for DownMemberChecker {
     fn property(&self) -> Property {
-        Property::Dead
+        Property::DownMembers
     }
 
     fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {

@@ -28,6 +28,7 @@ mod hashes;
 mod left;
 mod live;
 pub(crate) mod rollouts;
+mod rolling_restart;
 mod run;
 mod services;
 mod survived;
@@ -50,7 +51,7 @@ use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A property that the simulator checks, named after its checker.
+/// A property that the simulator checks, named after its checker. G1 to G8 are the guarantees of staged rollouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Property {
@@ -60,16 +61,24 @@ pub enum Property {
     Backwards,
     /// Queues, tables and lists stay within their limits.
     Bounded,
+    /// On a quiet network without loss, a write reaches every responsive node as a rumor, within the hop limit.
+    Broadcast,
     /// All replicas converge.
     Convergence,
     /// A counter equals the sum of its increments.
     Counters,
-    /// Every node detects a stopped member within a bounded time, and all nodes then agree about it.
+    /// Every node detects a stopped member within a bounded time.
     Dead,
+    /// No node keeps a link that silently drops its probes.
+    DeadLinks,
     /// Deleted data does not reappear.
     Deleted,
+    /// All nodes agree about the members that are down, and about their instances.
+    DownMembers,
     /// No running member is marked as down by a node that could always reach it.
     Falsely,
+    /// A node that reports `synced` has every write that its source had when the transfer began.
+    FirstSync,
     /// Members that are down or have left are eventually removed, and do not reappear.
     Forgotten,
     /// Stores with equal hashes have equal contents.
@@ -78,55 +87,68 @@ pub enum Property {
     Left,
     /// No node exceeds its rate limit.
     Limit,
-    /// All running members are eventually considered active, and no node keeps a dead link.
+    /// All running members are eventually considered active.
     Live,
+    /// No node sends messages or fires a timer in an endless loop.
+    Loops,
     /// An idle cluster sends only the traffic of its gossip rounds.
     Quiet,
-    /// Service records converge, and the services of stopped members are down. The guarantees of rollouts are also
-    /// reported as this property: see [`Violation::rollout_guarantee`].
+    /// A rolling restart loses no write that all nodes had.
+    RollingRestart,
+    /// G1: a wave receives a value only after all earlier waves have soaked it.
+    RolloutWaves,
+    /// G2: a value is committed only after every participant has passed.
+    RolloutCommit,
+    /// G3: a machine uses an uncommitted value until the deadline at most.
+    RolloutDeadline,
+    /// G4: a node tries each rollout at most once.
+    RolloutAttempts,
+    /// G5: a commit never overrides a write that knew of the rollout.
+    RolloutOverrides,
+    /// G6: after the faults end, all machines settle on one value.
+    RolloutSettling,
+    /// G7: without faults, a good rollout commits.
+    RolloutProgress,
+    /// G8: a rollout does not advance while an earlier participant is down.
+    RolloutParticipants,
+    /// Service records converge, and the services of stopped members are down.
     Services,
     /// A node that leaves gracefully hands off its data or reports it as unreplicated.
     Survived,
 }
 
 impl Property {
-    /// All properties.
-    pub const ALL: [Self; 16] = [
-        Self::Acknowledged,
-        Self::Backwards,
-        Self::Bounded,
-        Self::Convergence,
-        Self::Counters,
-        Self::Dead,
-        Self::Deleted,
-        Self::Falsely,
-        Self::Forgotten,
-        Self::Hashes,
-        Self::Left,
-        Self::Limit,
-        Self::Live,
-        Self::Quiet,
-        Self::Services,
-        Self::Survived,
-    ];
-
     /// Returns a one-line description of the property.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Acknowledged => "no acknowledged write is lost",
             Self::Backwards => "seen writes, sequence numbers and member records never regress",
             Self::Bounded => "queues, tables and lists stay within their limits",
+            Self::Broadcast => "a write reaches every responsive node by broadcast",
             Self::Convergence => "all replicas converge",
             Self::Counters => "a counter is the sum of its increments",
             Self::Dead => "every stopped member is detected within the time bound",
+            Self::DeadLinks => "no node keeps a dead link",
             Self::Deleted => "deleted data does not reappear",
+            Self::DownMembers => "all nodes agree about the members that are down",
             Self::Falsely => "no running member is marked as down by a node that could always reach it",
+            Self::FirstSync => "a synced node has every write of its source",
             Self::Forgotten => "stopped members are eventually removed and do not reappear",
             Self::Left => "a member that left gracefully is marked as left",
             Self::Hashes => "stores with equal hashes have equal contents",
             Self::Limit => "no node exceeds its rate limit",
             Self::Quiet => "an idle cluster sends only the traffic of its gossip rounds",
             Self::Live => "all running members are eventually considered active",
+            Self::Loops => "no node sends messages or fires a timer in an endless loop",
+            Self::RollingRestart => "a rolling restart loses no write",
+            Self::RolloutWaves => "a wave receives a value only after all earlier waves have soaked it",
+            Self::RolloutCommit => "a value is committed only after every participant has passed",
+            Self::RolloutDeadline => "a machine uses an uncommitted value until the deadline at most",
+            Self::RolloutAttempts => "a node tries each rollout at most once",
+            Self::RolloutOverrides => "a commit never overrides a write that knew of the rollout",
+            Self::RolloutSettling => "after the faults end, all machines settle on one value",
+            Self::RolloutProgress => "without faults, a good rollout commits",
+            Self::RolloutParticipants => "a rollout does not advance while an earlier participant is down",
             Self::Services => "service records converge, and services of stopped members are down",
             Self::Survived => "a node that leaves gracefully hands off its data",
         }
@@ -150,23 +172,8 @@ pub struct Violation {
     pub what: String,
 }
 
-impl Violation {
-    /// Returns the number of the violated guarantee of staged rollouts, from 1 to 8.
-    pub fn rollout_guarantee(&self) -> Option<u8> {
-        let (label, _) = self.what.split_once(':')?;
-        label.strip_prefix('G')?.parse().ok()
-    }
-
-    pub(crate) fn is_same_kind(&self, other: &Self) -> bool {
-        self.property == other.property && self.rollout_guarantee() == other.rollout_guarantee()
-    }
-}
-
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.rollout_guarantee().is_some() {
-            return write!(f, "rollout guarantee violated at {}: {}", self.at_us, self.what);
-        }
         write!(f, "property violated at {}: {}: {}", self.at_us, self.property, self.what)
     }
 }

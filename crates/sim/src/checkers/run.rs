@@ -22,6 +22,7 @@ use super::ledger::WriteLedger;
 use super::left::GracefulLeaveChecker;
 use super::limit::Limit;
 use super::live::LiveMemberChecker;
+use super::rolling_restart::RollingRestartChecker;
 use super::services::ServiceChecker;
 use super::survived::HandoffChecker;
 use super::synced::FirstSyncChecker;
@@ -183,12 +184,12 @@ impl CheckedRun<'_> {
                 let events = self.sim.totals().events - before;
                 if events > events_max {
                     let what = format!("message loop: {events} events in one second");
-                    return Err(self.new_violation(Property::Bounded, what));
+                    return Err(self.new_violation(Property::Loops, what));
                 }
                 self.check_new_records()?;
                 if let Some(StuckTimer { node, kind }) = self.sim.first_stuck_timer() {
                     let what = format!("{} is stuck in a timer loop: {kind:?}", self.sim.node(node).id);
-                    return Err(self.new_violation(Property::Bounded, what));
+                    return Err(self.new_violation(Property::Loops, what));
                 }
             }
             self.check_new_records()?;
@@ -456,6 +457,7 @@ fn cluster_checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
         Box::new(Limit::new(scenario.tuning.limiter)),
         Box::new(MemberRegressionChecker::default()),
         Box::new(FirstSyncChecker::default()),
+        Box::new(RollingRestartChecker::default()),
         Box::new(SizeLimitChecker),
         Box::new(StoreHashChecker),
         Box::new(CounterChecker),
@@ -480,6 +482,17 @@ mod tests {
     use super::*;
     use crate::swarm;
     use rumormill_core::{Strategy, Tuning};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn no_two_checkers_report_the_same_property() {
+        let run = CheckedRun::new(&swarm::rollout_scenario(0), disk::honest).expect("the scenario is valid");
+        // The runner itself reports these.
+        let mut seen = BTreeSet::from([Property::Loops, Property::Quiet]);
+        for property in run.checkers.iter().map(|checker| checker.property()) {
+            assert!(seen.insert(property), "{property:?} has two checkers");
+        }
+    }
 
     #[test]
     fn violation_does_not_shorten_the_trace() {
@@ -497,6 +510,7 @@ mod tests {
         run.checkers = vec![Box::new(BroadcastChecker::new(&expected))];
         run.sim.set_hashing(true);
         let violation = run.run_to_result(false).violation.expect("the chain is too long");
+        assert_eq!(violation.property, Property::Broadcast);
         assert!(violation.at_us < Duration::from_secs(20));
         run.finish_unchecked();
         let mut plain = Sim::new(actual).expect("the scenario is valid");

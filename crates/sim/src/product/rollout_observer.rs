@@ -5,7 +5,7 @@ use crate::checkers::rollouts::deadline::RolloutDeadlineChecker;
 use crate::checkers::rollouts::live_participants::LiveParticipantsChecker;
 use crate::checkers::rollouts::record_checker::RecordChecker;
 use crate::checkers::rollouts::single_attempt::SingleAttemptChecker;
-use crate::checkers::rollouts::soak::SoakChecker;
+use crate::checkers::rollouts::soak::{Gate, SoakChecker};
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::PPM;
 use rumormill_agent::Agent;
@@ -27,7 +27,7 @@ pub(crate) struct Rollout {
 
 pub(crate) struct RolloutObserver {
     pub(crate) rollouts: BTreeMap<RolloutId, Rollout>,
-    checkers: [Box<dyn RecordChecker>; 4],
+    checkers: [Box<dyn RecordChecker>; 5],
 }
 
 impl RolloutObserver {
@@ -35,7 +35,8 @@ impl RolloutObserver {
         Self {
             rollouts: BTreeMap::new(),
             checkers: [
-                Box::new(SoakChecker::default()),
+                Box::new(SoakChecker::new(Gate::Wave)),
+                Box::new(SoakChecker::new(Gate::Commit)),
                 Box::new(RolloutDeadlineChecker::new(command_duration, PPM)),
                 Box::new(SingleAttemptChecker::default()),
                 Box::new(LiveParticipantsChecker::default()),

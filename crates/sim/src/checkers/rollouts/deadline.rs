@@ -3,6 +3,7 @@
 //! A repair interrupts a restore, because that may hang with the broken stable value. The repair's deadline then applies.
 
 use super::record_checker::RecordChecker;
+use crate::checkers::Property;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, PPM, Scenario};
 use rumormill_core::{Duration, Instant, NodeId};
@@ -51,6 +52,10 @@ impl RolloutDeadlineChecker {
 }
 
 impl RecordChecker for RolloutDeadlineChecker {
+    fn property(&self) -> Property {
+        Property::RolloutDeadline
+    }
+
     fn on_time(&self, now: Instant) -> Result<(), String> {
         for staged in self.staged_uses_by_node_and_consumer.values() {
             let duration = now.since(staged.since);

@@ -1,6 +1,7 @@
 //! G8: a node neither starts its wave nor commits while it lists an earlier participant as down, or does not know it.
 
 use super::record_checker::RecordChecker;
+use crate::checkers::Property;
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::NodeId;
 use rumormill_rollout::RolloutId;
@@ -13,6 +14,10 @@ pub(crate) struct LiveParticipantsChecker {
 }
 
 impl RecordChecker for LiveParticipantsChecker {
+    fn property(&self) -> Property {
+        Property::RolloutParticipants
+    }
+
     fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
         match &record.event {
             MachineEvent::Planned { plan, .. } => {

@@ -19,7 +19,8 @@ pub(super) fn rollout_checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
         return Vec::new();
     }
     vec![
-        Box::new(soak::SoakChecker::default()),
+        Box::new(soak::SoakChecker::new(soak::Gate::Wave)),
+        Box::new(soak::SoakChecker::new(soak::Gate::Commit)),
         Box::new(deadline::RolloutDeadlineChecker::for_scenario(scenario)),
         Box::new(single_attempt::SingleAttemptChecker::default()),
         Box::new(overrides::RolloutOverrideChecker::default()),

@@ -54,7 +54,7 @@ impl RolloutOverrideChecker {
 
 impl Checker for RolloutOverrideChecker {
     fn property(&self) -> Property {
-        Property::Services
+        Property::RolloutOverrides
     }
 
     fn on_machine_record(

@@ -79,7 +79,7 @@ fn is_restart_covered(warm_up: Option<Duration>, startup: Duration, scenario: &S
 
 impl Checker for RolloutProgressChecker {
     fn property(&self) -> Property {
-        Property::Services
+        Property::RolloutProgress
     }
 
     fn on_machine_record(

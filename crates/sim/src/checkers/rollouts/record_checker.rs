@@ -5,6 +5,8 @@ use crate::machine::MachineRecord;
 use rumormill_core::{Instant, NodeId};
 
 pub(crate) trait RecordChecker {
+    fn property(&self) -> Property;
+
     /// Checks a record of the node called `name`.
     fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String>;
 
@@ -15,7 +17,7 @@ pub(crate) trait RecordChecker {
 
 impl<T: RecordChecker> Checker for T {
     fn property(&self) -> Property {
-        Property::Services
+        RecordChecker::property(self)
     }
 
     fn on_machine_record(

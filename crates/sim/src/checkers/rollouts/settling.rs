@@ -77,7 +77,7 @@ fn check_consumers_use_stable_value(machine: &Machine, store: Option<&Store>) ->
 
 impl Checker for RolloutSettlingChecker {
     fn property(&self) -> Property {
-        Property::Services
+        Property::RolloutSettling
     }
 
     fn on_machine_record(

@@ -2,14 +2,24 @@
 //! committed only after all waves have done so. A healthy soak has fewer failed checks than the threshold.
 
 use super::record_checker::RecordChecker;
+use crate::checkers::Property;
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::store::Value;
 use rumormill_core::{Instant, NodeId};
 use rumormill_rollout::{Plan, RolloutId};
 use std::collections::{BTreeMap, BTreeSet};
 
-#[derive(Default)]
+/// The step that must wait for the soak.
+#[derive(Clone, Copy)]
+pub(crate) enum Gate {
+    /// G1.
+    Wave,
+    /// G2.
+    Commit,
+}
+
 pub(crate) struct SoakChecker {
+    gate: Gate,
     rollouts: BTreeMap<RolloutId, Rollout>,
     services_by_node: BTreeMap<u32, Service>,
 }
@@ -51,6 +61,10 @@ impl SoakAttempt {
 }
 
 impl SoakChecker {
+    pub(crate) fn new(gate: Gate) -> Self {
+        Self { gate, rollouts: BTreeMap::new(), services_by_node: BTreeMap::new() }
+    }
+
     fn update_soak_progress(&mut self, record: &MachineRecord, name: &NodeId) {
         let service = self.services_by_node.entry(record.node).or_default();
         let Some(trial) = &mut service.latest_soak else { return };
@@ -94,6 +108,13 @@ impl Rollout {
 }
 
 impl RecordChecker for SoakChecker {
+    fn property(&self) -> Property {
+        match self.gate {
+            Gate::Wave => Property::RolloutWaves,
+            Gate::Commit => Property::RolloutCommit,
+        }
+    }
+
     fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
         // Credit the time until this event first, because the event may end the healthy period.
         self.update_soak_progress(record, name);
@@ -111,10 +132,7 @@ impl RecordChecker for SoakChecker {
                     healthy_since: None,
                     failed_check_starts: Vec::new(),
                 });
-                self.rollouts[id].check_earlier_waves_soaked(name)?;
             }
-            MachineEvent::Served { id, .. } => self.rollouts[id].check_earlier_waves_soaked(name)?,
-            MachineEvent::Committed { id, .. } => self.rollouts[id].check_all_participants_soaked(name)?,
             MachineEvent::Loaded { consumer, value, .. } => {
                 let previous = service.values_by_consumer.insert(*consumer, value.clone());
                 if previous.flatten() != *value {
@@ -132,6 +150,14 @@ impl RecordChecker for SoakChecker {
             _ => {}
         }
         self.update_soak_progress(record, name);
-        Ok(())
+        match (self.gate, &record.event) {
+            (Gate::Wave, MachineEvent::Staged { id, .. } | MachineEvent::Served { id, .. }) => {
+                self.rollouts[id].check_earlier_waves_soaked(name)
+            }
+            (Gate::Commit, MachineEvent::Committed { id, .. }) => {
+                self.rollouts[id].check_all_participants_soaked(name)
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -8,7 +8,7 @@ use rumormill_core::store::{Key, Limits, Value};
 use rumormill_rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
 use rumormill_sim::shrink::Shrunken;
 use rumormill_sim::{
-    Act, Defect, RolloutRule, RolloutStep, Scenario, Sim, Symptom, check_until_settled, shrink,
+    Act, Defect, Property, RolloutRule, RolloutStep, Scenario, Sim, Symptom, check_until_settled, shrink,
 };
 use std::collections::BTreeSet;
 
@@ -16,19 +16,6 @@ const KEY: &str = "config";
 const SOAK_MS: u64 = 2_000;
 const CHECK_MS: u64 = 1_000;
 const DEADLINE_MS: u64 = 30_000;
-
-/// The guarantees G1 to G8 of `docs/reference/rollouts.md`.
-#[derive(Debug, Clone, Copy)]
-enum Guarantee {
-    EarlierWavesSoak = 1,
-    CommitAfterAllPass = 2,
-    Deadline = 3,
-    SingleAttempt = 4,
-    LaterWriteWins = 5,
-    Convergence = 6,
-    GoodRolloutCommits = 7,
-    LiveParticipants = 8,
-}
 
 fn step(sim: &mut Sim, step: RolloutStep) {
     apply(sim, Act::Rollout(step));
@@ -110,20 +97,19 @@ fn is_committed(sim: &Sim) -> bool {
     (0..sim.nodes()).all(|node| stage(sim, node) == Some(Stage::Committed))
 }
 
-/// Runs the scenario, and returns the number of the first [`Guarantee`] that it violates.
-fn violated_guarantee(scenario: &Scenario) -> Option<u8> {
+/// Runs the scenario, and returns the first property that it violates.
+fn violated_guarantee(scenario: &Scenario) -> Option<Property> {
     let checked = check_until_settled(scenario).expect("the scenario is valid");
     assert!(checked.settled || checked.violation.is_some(), "the run ended too early");
-    let violation = checked.violation?;
-    Some(violation.rollout_guarantee().unwrap_or_else(|| panic!("{violation}")))
+    Some(checked.violation?.property)
 }
 
 /// Checks that the run is safe with the rule and violates `guarantee` without it. Returns the failing scenario.
-fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: Guarantee) -> Scenario {
+fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: Property) -> Scenario {
     let mut scenario = sim.recorded();
     assert_eq!(violated_guarantee(&scenario), None);
     scenario.schedule(ms(0), Act::Rollout(RolloutStep::OmitRule(rule)));
-    assert_eq!(violated_guarantee(&scenario), Some(guarantee as u8), "expected {guarantee:?}");
+    assert_eq!(violated_guarantee(&scenario), Some(guarantee));
     scenario
 }
 
@@ -231,7 +217,7 @@ fn without_confirmation_a_rejected_value_passes() {
     let mut sim = cluster(3);
     step(&mut sim, defect(Symptom::Rejected, 0));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::Confirmation, Guarantee::EarlierWavesSoak);
+    check_rule(&sim, RolloutRule::Confirmation, Property::RolloutWaves);
 }
 
 #[test]
@@ -247,7 +233,7 @@ fn without_confirmation_a_slow_second_consumer_misses_the_soak() {
         },
     );
     step(&mut sim, rollout("new"));
-    check_rule(&sim, RolloutRule::Confirmation, Guarantee::CommitAfterAllPass);
+    check_rule(&sim, RolloutRule::Confirmation, Property::RolloutCommit);
 }
 
 #[test]
@@ -256,7 +242,7 @@ fn without_a_fresh_check_a_late_failure_passes() {
     step(&mut sim, deploy(1, 20_000));
     step(&mut sim, defect(Symptom::FailsChecks, SOAK_MS - 10));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::FreshCheck, Guarantee::EarlierWavesSoak);
+    check_rule(&sim, RolloutRule::FreshCheck, Property::RolloutWaves);
 }
 
 #[test]
@@ -264,7 +250,7 @@ fn skipping_an_unreachable_participant_spreads_a_fatal_value() {
     let mut sim = cluster(3);
     step(&mut sim, defect(Symptom::KillsNode, 100));
     step(&mut sim, rollout("bad"));
-    check_rule(&sim, RolloutRule::NoSkipping, Guarantee::EarlierWavesSoak);
+    check_rule(&sim, RolloutRule::NoSkipping, Property::RolloutWaves);
 }
 
 #[test]
@@ -277,7 +263,7 @@ fn without_the_start_mark_a_machine_retries_a_fatal_value() {
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Heal);
-    check_rule(&sim, RolloutRule::StartMark, Guarantee::SingleAttempt);
+    check_rule(&sim, RolloutRule::StartMark, Property::RolloutAttempts);
 }
 
 #[test]
@@ -286,7 +272,7 @@ fn without_the_restore_an_aborted_value_outlives_the_deadline() {
     step(&mut sim, rollout("new"));
     run_for(&mut sim, 1_000);
     step(&mut sim, RolloutStep::Abort { node: 1, key: KEY.into() });
-    check_rule(&sim, RolloutRule::Restore, Guarantee::Deadline);
+    check_rule(&sim, RolloutRule::Restore, Property::RolloutDeadline);
 }
 
 #[test]
@@ -303,7 +289,7 @@ fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
     set(&mut sim, 3, KEY, "fix");
     run_for(&mut sim, 20_000);
     apply(&mut sim, Act::Heal);
-    check_rule(&sim, RolloutRule::PlanTimestamp, Guarantee::LaterWriteWins);
+    check_rule(&sim, RolloutRule::PlanTimestamp, Property::RolloutOverrides);
 }
 
 #[test]
@@ -311,7 +297,7 @@ fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
 fn without_the_commit_the_outcome_is_false() {
     let mut sim = cluster(3);
     step(&mut sim, rollout("new"));
-    check_rule(&sim, RolloutRule::Commit, Guarantee::Convergence);
+    check_rule(&sim, RolloutRule::Commit, Property::RolloutSettling);
 }
 
 #[test]
@@ -319,7 +305,7 @@ fn without_the_commit_the_outcome_is_false() {
 fn without_the_commit_a_good_rollout_with_an_ample_deadline_stalls() {
     let mut sim = cluster(3);
     step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));
-    check_rule(&sim, RolloutRule::Commit, Guarantee::GoodRolloutCommits);
+    check_rule(&sim, RolloutRule::Commit, Property::RolloutProgress);
 }
 
 #[test]
@@ -328,10 +314,10 @@ fn shrinking_removes_the_steps_that_a_violation_does_not_need() {
     step(&mut sim, RolloutStep::FailMarks { node: 4 });
     step(&mut sim, defect(Symptom::Rejected, 0));
     step(&mut sim, rollout("bad"));
-    let scenario = check_rule(&sim, RolloutRule::Confirmation, Guarantee::EarlierWavesSoak);
+    let scenario = check_rule(&sim, RolloutRule::Confirmation, Property::RolloutWaves);
     let Shrunken { scenario: smaller, violation, .. } =
         shrink::shrink(&scenario, 200).expect("the scenario fails");
-    assert_eq!(violation.rollout_guarantee(), Some(Guarantee::EarlierWavesSoak as u8));
+    assert_eq!(violation.property, Property::RolloutWaves);
     assert_eq!(smaller.nodes, 2, "two waves need two nodes");
     let steps = |scenario: &Scenario| {
         scenario.acts.iter().filter(|timed| matches!(timed.act, Act::Rollout(_))).count()

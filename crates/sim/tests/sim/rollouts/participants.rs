@@ -1,11 +1,11 @@
 use super::{
-    CHECK_MS, DEADLINE_MS, Guarantee, KEY, SOAK_MS, all_use, check_rule, cluster, defect, is_committed,
-    rollout, stage, step, timed_rollout, users_during, users_of, violated_guarantee,
+    CHECK_MS, DEADLINE_MS, KEY, SOAK_MS, all_use, check_rule, cluster, defect, is_committed, rollout, stage,
+    step, timed_rollout, users_during, users_of, violated_guarantee,
 };
 use crate::support::{apply, engine, ms, run_for, set, within};
 use rumormill_core::store::Key;
 use rumormill_rollout::{Cause, Stage, Status};
-use rumormill_sim::{Act, RolloutRule, RolloutStep, Sim, Symptom, swarm};
+use rumormill_sim::{Act, Property, RolloutRule, RolloutStep, Sim, Symptom, swarm};
 
 /// Starts a rollout whose value halts each machine 24 s after its arrival, which is 4 s after the end of its soak.
 fn roll_out_late_death() -> Sim {
@@ -25,7 +25,7 @@ fn late_death_stops_the_rollout_before_its_next_wave() {
 
 #[test]
 fn without_live_participants_a_late_death_spreads() {
-    check_rule(&roll_out_late_death(), RolloutRule::LiveParticipants, Guarantee::LiveParticipants);
+    check_rule(&roll_out_late_death(), RolloutRule::LiveParticipants, Property::RolloutParticipants);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn swarm_detects_the_omission_of_live_participants() {
     let violates_guarantee = |seed| {
         let mut scenario = swarm::rollout_scenario(seed);
         scenario.schedule(ms(0), Act::Rollout(RolloutStep::OmitRule(RolloutRule::LiveParticipants)));
-        violated_guarantee(&scenario) == Some(Guarantee::LiveParticipants as u8)
+        violated_guarantee(&scenario) == Some(Property::RolloutParticipants)
     };
     assert!((0..500).any(violates_guarantee));
 }

@@ -1,10 +1,10 @@
 use super::{
-    CHECK_MS, DEADLINE_MS, Guarantee, KEY, SOAK_MS, all_use, check_rule, cluster, cluster_with, defect,
-    deploy, is_committed, rollout, stage, step, timed_rollout, users_during, users_of,
+    CHECK_MS, DEADLINE_MS, KEY, SOAK_MS, all_use, check_rule, cluster, cluster_with, defect, deploy,
+    is_committed, rollout, stage, step, timed_rollout, users_during, users_of,
 };
 use crate::support::{ms, run_for, set, start, within};
 use rumormill_rollout::{Cause, Stage};
-use rumormill_sim::{RolloutRule, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom};
+use rumormill_sim::{Property, RolloutRule, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom};
 
 fn restarting_service(startup_ms: u64, failures: u32) -> RolloutStep {
     let mut service = ServiceBehaviour::default();
@@ -19,7 +19,7 @@ fn restarting_service(startup_ms: u64, failures: u32) -> RolloutStep {
 fn without_the_warm_up_a_restart_reverts_a_good_value() {
     let mut sim = cluster_with(3, [deploy(2_000, CHECK_MS), restarting_service(0, 1)]);
     step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));
-    check_rule(&sim, RolloutRule::WarmUp, Guarantee::GoodRolloutCommits);
+    check_rule(&sim, RolloutRule::WarmUp, Property::RolloutProgress);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn without_accumulated_failures_a_crash_loop_passes() {
     step(&mut sim, restarting_service(0, 4));
     step(&mut sim, defect(Symptom::CrashLoop, 500));
     step(&mut sim, timed_rollout("bad", 15_000, 60_000));
-    check_rule(&sim, RolloutRule::AccumulatedFailures, Guarantee::EarlierWavesSoak);
+    check_rule(&sim, RolloutRule::AccumulatedFailures, Property::RolloutWaves);
     assert_eq!(users_during(&mut sim, 20_000, "bad"), [0]);
     assert!(all_use(&sim, "old"));
 }
@@ -102,5 +102,5 @@ fn repair_that_interrupts_a_restore_and_fails_is_followed_by_another_restore() {
     within(&mut sim, 15_000, "rejected", |sim| stage(sim, 2) == Some(Stage::Stopped(Cause::Command)));
     assert_eq!(users_of(&sim, "new"), [0], "the repair must have interrupted the first restore");
     within(&mut sim, 10_000, "restored", |sim| all_use(sim, "old"));
-    check_rule(&sim, RolloutRule::Restore, Guarantee::Deadline);
+    check_rule(&sim, RolloutRule::Restore, Property::RolloutDeadline);
 }
