@@ -257,7 +257,12 @@ impl Setup {
         let network = Network { latency, loss_ppm, ..Network::default() };
         let name = "lab".to_owned();
         let names = self.names.clone();
-        let mut scenario = Scenario { name, seed, nodes, names, tuning, network, ..Scenario::default() };
+        let mut scenario = Scenario::new(nodes)
+            .with_name(name)
+            .with_seed(seed)
+            .with_names(names)
+            .with_tuning(tuning)
+            .with_network(network);
         if !scenario.has_all_names() {
             scenario.names.clear();
         }

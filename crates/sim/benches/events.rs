@@ -9,7 +9,7 @@ use rumormill_sim::{Act, Scenario, Sim};
 const SPAN: Duration = Duration::from_secs(5);
 
 fn start(nodes: u32) -> Sim {
-    let mut sim = Sim::new(Scenario { nodes, ..Scenario::default() }).expect("a valid scenario");
+    let mut sim = Sim::new(Scenario::new(nodes)).expect("a valid scenario");
     sim.keep_trace(0);
     sim.set_hashing(false);
     // Exclude the start-up traffic from the measurement.

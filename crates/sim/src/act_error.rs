@@ -5,6 +5,7 @@ use rumormill_core::InvalidMetadata;
 use rumormill_core::store::WriteError;
 
 /// The error returned when an action cannot be applied. The action has no effect.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ActError {
     /// The action is invalid for this cluster.

@@ -5,7 +5,7 @@
 //! use rumormill_sim::{Act, Scenario, Sim};
 //! use rumormill_core::{Duration, Instant};
 //!
-//! let mut sim = Sim::new(Scenario { nodes: 10, seed: 7, ..Scenario::default() }).expect("a valid scenario");
+//! let mut sim = Sim::new(Scenario::new(10).with_seed(7)).expect("a valid scenario");
 //! sim.run_until(Instant::ZERO + Duration::from_secs(2), u32::MAX);
 //! let write = Act::Set { node: 3, key: "color".into(), value: "red".into() };
 //! sim.apply(write).expect("node 3 is up");

@@ -48,7 +48,7 @@ fn partition_heals() -> Scenario {
         16_000,
         Network { latency: LONG_TAIL, ..Network::default() },
     )
-    .with_acts([
+    .with_acts_ms([
         (1_000, set(3, "color", "red")),
         (2_000, Act::Partition { groups: vec![evens] }),
         (4_000, set(4, "color", "green")),
@@ -63,7 +63,7 @@ fn partition_heals() -> Scenario {
 
 /// Three nodes crash and restart without their data. Another node leaves.
 fn crash_and_restart() -> Scenario {
-    scenario_without_acts("crash-and-restart", 12, 20, 20_000, Network::default()).with_acts([
+    scenario_without_acts("crash-and-restart", 12, 20, 20_000, Network::default()).with_acts_ms([
         (1_000, set(2, "color", "red")),
         (1_500, increment(7, "visits", 5)),
         (2_000, crash(0)),
@@ -89,21 +89,20 @@ fn twenty_percent_loss() -> Scenario {
     };
     let counts = (0..12).map(|i| (3_000 + u64::from(i) * 250, increment(i * 3, "visits", i64::from(i) + 1)));
     scenario_without_acts("twenty-percent-loss", 13, 50, 12_000, network)
-        .with_acts([(2_000, set(0, "color", "red"))])
-        .with_acts(counts)
-        .with_acts([(8_000, Act::Network(better))])
+        .with_acts_ms([(2_000, set(0, "color", "red"))])
+        .with_acts_ms(counts)
+        .with_acts_ms([(8_000, Act::Network(better))])
 }
 
 /// 49 nodes join through one seed concurrently, and writes start before membership has converged.
 fn join_storm() -> Scenario {
     let network = Network { latency: LONG_TAIL, loss_ppm: 20_000, ..Network::default() };
-    Scenario { start: Start::Join, ..scenario_without_acts("join-storm", 14, 50, 12_000, network) }.with_acts(
-        [
+    Scenario { start: Start::Join, ..scenario_without_acts("join-storm", 14, 50, 12_000, network) }
+        .with_acts_ms([
             (500, set(0, "color", "red")),
             (2_000, set(49, "color", "green")),
             (5_000, set(25, "shape", "round")),
-        ],
-    )
+        ])
 }
 
 /// A node near the root of the broadcast tree crashes and restarts every three seconds.
@@ -112,13 +111,13 @@ fn flapping_node() -> Scenario {
     let life =
         |from: u64| [(from, crash(1)), (from + 1_000, restart(1)), (from + 1_500, increment(1, "starts", 1))];
     Scenario { tuning, ..scenario_without_acts("flapping-node", 15, 16, 20_000, Network::default()) }
-        .with_acts(life(1_000))
-        .with_acts([(4_000, crash(1)), (4_300, Act::CutLink { a: 0, b: 1 }), (5_000, restart(1))])
-        .with_acts([(5_500, increment(1, "starts", 1))])
-        .with_acts(life(7_000))
-        .with_acts([(9_900, Act::Heal)])
-        .with_acts(life(10_000))
-        .with_acts(life(13_000))
+        .with_acts_ms(life(1_000))
+        .with_acts_ms([(4_000, crash(1)), (4_300, Act::CutLink { a: 0, b: 1 }), (5_000, restart(1))])
+        .with_acts_ms([(5_500, increment(1, "starts", 1))])
+        .with_acts_ms(life(7_000))
+        .with_acts_ms([(9_900, Act::Heal)])
+        .with_acts_ms(life(10_000))
+        .with_acts_ms(life(13_000))
 }
 
 /// 40 writes in four seconds, with each node limited to nine messages per two seconds.
@@ -133,8 +132,8 @@ fn tight_rate_limit() -> Scenario {
     });
     let mut scenario =
         Scenario { tuning, ..scenario_without_acts("few-tokens", 16, 12, 24_000, Network::default()) }
-            .with_acts(writes)
-            .with_acts([(12_000, Act::Tune(other))]);
+            .with_acts_ms(writes)
+            .with_acts_ms([(12_000, Act::Tune(other))]);
     // Move one write a microsecond ahead of its slot in the 100 ms schedule.
     scenario.acts[31].at_us = Duration::from_micros(4_099_999);
     scenario
@@ -148,7 +147,7 @@ fn scenario_without_acts(name: &str, seed: u64, nodes: u32, until_ms: u64, netwo
 
 impl Scenario {
     /// Appends actions, with their times in milliseconds.
-    fn with_acts(mut self, acts: impl IntoIterator<Item = (u64, Act)>) -> Self {
+    fn with_acts_ms(mut self, acts: impl IntoIterator<Item = (u64, Act)>) -> Self {
         let timed = |(at_ms, act)| Timed { at_us: Duration::from_millis(at_ms), act };
         self.acts.extend(acts.into_iter().map(timed));
         self

@@ -12,6 +12,7 @@ use rumormill_core::{Duration, Tuning};
 pub const RUNS_MAX: u32 = 1_000;
 
 /// The result of shrinking a failing scenario.
+#[non_exhaustive]
 #[derive(Debug, Clone)]
 pub struct Shrunken {
     /// The smallest failing scenario that was found.

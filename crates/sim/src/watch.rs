@@ -6,6 +6,7 @@ use rumormill_core::store::EntryKey;
 use rumormill_core::{Cause, Engine, Instant, MessageKind, Store};
 
 /// Describes how a node received a write.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Delivery {
     /// Simulated time at which the node received the write.
@@ -19,6 +20,7 @@ pub struct Delivery {
 }
 
 /// A write and the record of its propagation.
+#[non_exhaustive]
 #[derive(Debug, Clone)]
 pub struct Watch {
     /// Position of this write among all writes of the simulation, starting at 1.

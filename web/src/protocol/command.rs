@@ -264,18 +264,16 @@ mod bare {
             ahead,
             network,
             start,
-            acts: _,
             until_us,
+            ..
         } = scenario;
         ((name, seed, nodes, names, tuning, limits, ahead), (first_round, network, start, until_us))
             .serialize(to)
     }
 
     pub(crate) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Box<Scenario>, D::Error> {
-        let ((name, seed, nodes, names, tuning, limits, ahead), (first_round, network, start, until_us)) =
-            Deserialize::deserialize(from)?;
-        let acts = Vec::new();
-        Ok(Box::new(Scenario {
+        let mut scenario = Box::<Scenario>::default();
+        let Scenario {
             name,
             seed,
             nodes,
@@ -286,8 +284,13 @@ mod bare {
             ahead,
             network,
             start,
-            acts,
             until_us,
-        }))
+            ..
+        } = &mut *scenario;
+        (
+            (*name, *seed, *nodes, *names, *tuning, *limits, *ahead),
+            (*first_round, *network, *start, *until_us),
+        ) = Deserialize::deserialize(from)?;
+        Ok(scenario)
     }
 }

@@ -6,6 +6,7 @@ use rumormill_core::{Duration, LimiterConfig, Tuning};
 
 /// Deadlines by which the cluster must have converged, measured from the last fault, write or other
 /// disturbance.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
     /// Time allowed until every node considers exactly the running members alive.

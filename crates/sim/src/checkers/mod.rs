@@ -52,6 +52,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A property that the simulator checks, named after its checker. G1 to G8 are the guarantees of staged rollouts.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Property {
@@ -162,6 +163,7 @@ impl fmt::Display for Property {
 }
 
 /// A violation of a property.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The violated property.

@@ -51,6 +51,7 @@ const EVENT_RATE_BASE: u64 = 100_000;
 const EVENT_RATE_PER_PAIR: u64 = 1_000;
 
 /// The result of a checked run.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Checked {
     /// The violation that ended the run, if any.

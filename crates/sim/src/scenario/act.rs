@@ -26,6 +26,7 @@ pub const TURN_MIN: Duration = Duration::from_millis(1);
 
 /// An action applied to the cluster from outside, such as a write or a fault. Nodes are identified by their
 /// index.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[doc(alias = "action", alias = "fault")]

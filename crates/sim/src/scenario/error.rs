@@ -8,6 +8,7 @@ use rumormill_core::config::ConfigError;
 use rumormill_core::store::{InvalidKey, InvalidValue};
 
 /// The error returned for an invalid scenario or action. Its message states the allowed values.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {
     /// The number of nodes is zero or too large.

@@ -29,6 +29,7 @@ pub const ACTS_MAX: usize = 20_000;
 pub const PPM: u32 = 1_000_000;
 
 /// A complete description of a simulation run.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(from = "file::ScenarioFile")]
 pub struct Scenario {
@@ -83,6 +84,7 @@ impl Default for Scenario {
 }
 
 /// How the cluster is formed at the start of a run.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Start {
@@ -93,7 +95,7 @@ pub enum Start {
     Join,
 }
 
-/// The conditions of the simulated network.
+/// The conditions of the simulated network. It cannot gain a field, because the links of the dashboard encode it by position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Network {
@@ -122,6 +124,61 @@ pub struct Timed {
 }
 
 impl Scenario {
+    /// Returns the [default](Self::default) scenario with `nodes` nodes.
+    pub fn new(nodes: u32) -> Self {
+        Self { nodes, ..Self::default() }
+    }
+
+    /// Replaces [`name`](Self::name).
+    pub fn with_name(self, name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..self }
+    }
+
+    /// Replaces [`seed`](Self::seed).
+    pub fn with_seed(self, seed: u64) -> Self {
+        Self { seed, ..self }
+    }
+
+    /// Replaces [`nodes`](Self::nodes).
+    pub fn with_nodes(self, nodes: u32) -> Self {
+        Self { nodes, ..self }
+    }
+
+    /// Replaces [`names`](Self::names).
+    pub fn with_names(self, names: Vec<NodeId>) -> Self {
+        Self { names, ..self }
+    }
+
+    /// Replaces [`tuning`](Self::tuning).
+    pub fn with_tuning(self, tuning: Tuning) -> Self {
+        Self { tuning, ..self }
+    }
+
+    /// Replaces [`limits`](Self::limits).
+    pub fn with_limits(self, limits: Limits) -> Self {
+        Self { limits, ..self }
+    }
+
+    /// Replaces [`network`](Self::network).
+    pub fn with_network(self, network: Network) -> Self {
+        Self { network, ..self }
+    }
+
+    /// Replaces [`start`](Self::start).
+    pub fn with_start(self, start: Start) -> Self {
+        Self { start, ..self }
+    }
+
+    /// Replaces [`acts`](Self::acts).
+    pub fn with_acts(self, acts: Vec<Timed>) -> Self {
+        Self { acts, ..self }
+    }
+
+    /// Replaces [`until_us`](Self::until_us).
+    pub fn with_until(self, until_us: Duration) -> Self {
+        Self { until_us, ..self }
+    }
+
     /// Adds an action. It runs after the other actions with the same time.
     pub fn schedule(&mut self, at_us: Duration, act: Act) {
         self.acts.push(Timed { at_us, act });

@@ -8,6 +8,7 @@ use rumormill_core::wire::{self, Message};
 use rumormill_core::{Codec, Writer};
 
 /// A write contained in a frame.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Carried {
     /// Writer ID (node name and generation) under which the write was made.

@@ -18,6 +18,7 @@ pub(super) struct RetainedFrame {
 const LANDED_BYTES_MAX: u64 = 4_000_000;
 
 /// A snapshot of the cluster's progress, taken each time one more node receives the latest write.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
     /// Simulated time at which the node received the latest write.

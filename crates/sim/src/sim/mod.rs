@@ -41,6 +41,7 @@ use rumormill_core::{
 use std::collections::VecDeque;
 
 /// Counters for a whole run, summed over all nodes and their restarts.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
     /// Number of frames sent.
@@ -62,6 +63,7 @@ pub struct Totals {
 }
 
 /// The current state of one node.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy)]
 pub struct NodeView<'a> {
     /// Index of the node.
@@ -94,6 +96,7 @@ pub struct NodeView<'a> {
 }
 
 /// A frame in flight.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InFlight {
     /// ID of the frame, unique within the run.

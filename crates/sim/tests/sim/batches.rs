@@ -13,7 +13,7 @@ const VALUE_BYTES: usize = 4_000;
 /// Returns a cluster at a round trip of 50 ms in which only the first node runs. It has `megabytes` of data.
 fn cluster_with_data(nodes: u32, megabytes: usize) -> Sim {
     let network = Network { latency: Latency::Fixed(ms(25)), ..Network::default() };
-    let mut sim = start(Scenario { nodes, network, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_network(network));
     sim.keep_trace(u32::MAX);
     for node in 1..nodes {
         apply(&mut sim, Act::Leave { node });

@@ -32,7 +32,7 @@ fn keep_writing(sim: &mut Sim, seconds: u32, check: impl Fn(&Sim)) {
 #[test]
 fn firewall_that_forgets_all_links_causes_no_false_death() {
     for seed in 0..10 {
-        let mut sim = settled(Scenario { nodes: 5, seed, ..Scenario::default() });
+        let mut sim = settled(Scenario::new(5).with_seed(seed));
         for node in 0..5 {
             apply(&mut sim, Act::ForgetLinks { node, peer: None });
         }
@@ -47,7 +47,7 @@ fn firewall_that_forgets_all_links_causes_no_false_death() {
 fn small_segments_pass_a_path_that_drops_large_packets() {
     for (seed, bytes) in [1_400, 1_280, 1_000, 576].into_iter().enumerate() {
         for writer in [0, 4] {
-            let mut sim = settled(Scenario { nodes: 5, seed: seed as u64, ..Scenario::default() });
+            let mut sim = settled(Scenario::new(5).with_seed(seed as u64));
             apply(&mut sim, Act::Mtu { node: 4, bytes });
             set(&mut sim, writer, "certificate", "x".repeat(2_000));
             within(&mut sim, 30_000, "replicated", read_the_same);
@@ -82,7 +82,7 @@ fn site_replaces_links_that_are_blocked_in_one_direction() {
 
 #[test]
 fn node_that_has_all_writes_reports_no_stall() {
-    let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = settled(Scenario::new(5));
     apply(&mut sim, Act::Mtu { node: 4, bytes: 85 });
     set(&mut sim, 0, "certificate", "x".repeat(2_000));
     for _ in 0..150 {
@@ -94,7 +94,7 @@ fn node_that_has_all_writes_reports_no_stall() {
 #[test]
 fn only_the_node_without_any_repair_is_cut_off() {
     for (seed, writer) in [(1, 0), (2, 0), (3, 4), (4, 4)] {
-        let mut sim = settled(Scenario { nodes: 5, seed, ..Scenario::default() });
+        let mut sim = settled(Scenario::new(5).with_seed(seed));
         apply(&mut sim, Act::Mtu { node: 4, bytes: 500 });
         set(&mut sim, writer, "certificate", "x".repeat(2_000));
         keep_writing(&mut sim, 55, |sim| (0..5).for_each(|node| assert_eq!(stall(sim, node), None)));
@@ -122,11 +122,11 @@ fn slow_progress_is_no_stall() {
         for refill_per_s in [1, 4] {
             let limiter = LimiterConfig::Bucket { capacity: 4, refill_per_s, reserve: 1 };
             let tuning = Tuning { limiter, strategy, ..Tuning::default() };
-            let mut sim = settled(Scenario { nodes: 5, tuning, ..Scenario::default() });
+            let mut sim = settled(Scenario::new(5).with_tuning(tuning));
             keep_writing(&mut sim, 300, assert_no_stall);
         }
     }
-    let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = settled(Scenario::new(5));
     apply(&mut sim, Act::Uplink { node: 4, down_bytes_per_s: 8_000, up_bytes_per_s: 8_000 });
     for number in 0..30 {
         set(&mut sim, 0, &format!("large/{number}"), "x".repeat(50_000));
@@ -160,7 +160,7 @@ fn slow_download_of_a_site_is_no_stall_of_its_hubs() {
 
 #[test]
 fn writes_that_are_lost_with_their_node_are_no_stall() {
-    let mut sim = settled(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = settled(Scenario::new(5));
     apply(&mut sim, Act::Mtu { node: 4, bytes: 500 });
     set(&mut sim, 4, "certificate", "x".repeat(2_000));
     run_for(&mut sim, 20_000);
@@ -174,7 +174,7 @@ fn writes_that_are_lost_with_their_node_are_no_stall() {
 #[test]
 #[ignore = "second tier"]
 fn quiet_cluster_dials_rarely_until_a_member_fails() {
-    let mut sim = settled(Scenario { nodes: 100, ..Scenario::default() });
+    let mut sim = settled(Scenario::new(100));
     let dials_in_ten_rounds = |sim: &mut Sim| {
         let before = dial_count(sim);
         run_for(sim, 10_000);

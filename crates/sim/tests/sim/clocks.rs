@@ -8,7 +8,7 @@ use rumormill_sim::{Act, Scenario, Sim};
 #[test]
 fn clock_an_hour_ahead_does_not_block_later_writes() {
     let hour = Duration::from_secs(3_600);
-    let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(5));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Clock { node: 4, skew_us: hour.as_micros() as i64 });
     assert_eq!(sim.node(4).clock.since(sim.node(0).clock), hour);
@@ -30,7 +30,7 @@ fn clock_an_hour_ahead_does_not_block_later_writes() {
 fn cluster_converges_despite_clock_offset_and_drift() {
     let second = 1_000_000;
     for seed in 1..=3 {
-        let mut sim = start(Scenario { nodes: 6, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(6).with_seed(seed));
         for (node, skew_us) in
             [(0, 50 * second), (1, -50 * second), (2, -3_600 * second), (3, 7_200 * second)]
         {
@@ -57,7 +57,7 @@ fn cluster_converges_despite_clock_offset_and_drift() {
 /// Each node expires values by its own clock.
 #[test]
 fn value_with_ttl_expires_on_all_nodes() {
-    let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(5));
     apply(&mut sim, Act::Drift { node: 3, ppm: 50_000 });
     run_for(&mut sim, 1_000);
     let ttl_us = Duration::from_secs(20);

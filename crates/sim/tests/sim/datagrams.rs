@@ -12,7 +12,7 @@ fn increments_count_once_despite_duplication_reordering_and_loss() {
     for strategy in [Strategy::Random, Strategy::Hybrid] {
         for seed in 1..=5 {
             let tuning = Tuning { strategy, ..Tuning::default() };
-            let mut sim = start(Scenario { nodes: 12, seed, tuning, network, ..Scenario::default() });
+            let mut sim = start(Scenario::new(12).with_seed(seed).with_tuning(tuning).with_network(network));
             for turn in 0..120 {
                 increment(&mut sim, turn % 12);
                 set(&mut sim, turn * 5 % 12, &format!("k{}", turn % 7), turn);
@@ -36,7 +36,7 @@ fn increments_count_once_despite_duplication_reordering_and_loss() {
 /// nodes.
 #[test]
 fn one_way_cut_breaks_the_link_and_writes_take_other_paths() {
-    let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(5));
     run_for(&mut sim, 2_000);
     apply(&mut sim, Act::CutOneWay { from: 0, to: 1 });
     assert!(sim.is_cut(0, 1));
@@ -64,7 +64,7 @@ fn link_delay_does_not_affect_other_links() {
     let latency = Latency::Fixed(ms(10));
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     let network = Network { latency, ..Network::default() };
-    let mut sim = start(Scenario { nodes: 3, tuning, network, ..Scenario::default() });
+    let mut sim = start(Scenario::new(3).with_tuning(tuning).with_network(network));
     run_for(&mut sim, 1_000);
     let delivery = |sim: &mut Sim| {
         set(sim, 0, "color", sim.now().as_micros());
@@ -88,7 +88,7 @@ fn frames_are_sent_sequentially_at_the_link_bandwidth() {
     let latency = Latency::Fixed(ms(10));
     let network = Network { latency, bandwidth_bytes_per_s: bandwidth, ..Network::default() };
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
-    let mut sim = start(Scenario { nodes: 2, tuning, network, ..Scenario::default() });
+    let mut sim = start(Scenario::new(2).with_tuning(tuning).with_network(network));
     run_for(&mut sim, 900);
     for n in 0..10 {
         set(&mut sim, 0, &format!("k{n}"), "x".repeat(20_000));
@@ -109,7 +109,7 @@ fn frames_are_sent_sequentially_at_the_link_bandwidth() {
 fn flapping_link_stays_up_after_its_end_time() {
     let flap = Act::Flap { a: 1, b: 0, up_us: ms(300), down_us: ms(200), until_us: Duration::from_secs(20) };
     let acts = vec![Timed { at_us: Duration::from_secs(1), act: flap }];
-    let mut sim = start(Scenario { nodes: 4, acts, ..Scenario::default() });
+    let mut sim = start(Scenario::new(4).with_acts(acts));
     sim.keep_trace(u32::MAX);
     let mut turns = 0;
     let mut was_cut = false;
@@ -132,7 +132,7 @@ fn flapping_link_stays_up_after_its_end_time() {
 
 #[test]
 fn heal_stops_flapping() {
-    let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
+    let mut sim = start(Scenario::new(3));
     let second = Duration::from_secs(1);
     apply(&mut sim, Act::Flap { a: 0, b: 1, up_us: ms(10), down_us: second, until_us: second * 1_000 });
     run_for(&mut sim, 100);

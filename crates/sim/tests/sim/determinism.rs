@@ -17,7 +17,7 @@ fn seed_determines_the_trace_hash() {
         let once = hash(scenario.clone());
         let again = hash(scenario.clone());
         assert_eq!(once, again, "{}", scenario.name);
-        let other = Scenario { seed: scenario.seed + 1, ..scenario };
+        let other = scenario.clone().with_seed(scenario.seed + 1);
         assert_ne!(once, hash(other.clone()), "{}", other.name);
     }
 }
@@ -82,7 +82,7 @@ fn reading_the_trace_does_not_affect_the_run() {
 fn interactive_run_replays_from_its_recording() {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     for seed in 1..6 {
-        let mut by_hand = start(Scenario { seed, nodes: 12, tuning, ..Scenario::default() });
+        let mut by_hand = start(Scenario::new(12).with_seed(seed).with_tuning(tuning));
         // Stop after a fixed number of events, which can be between two events of the same instant. The
         // replay then matches only if it orders the following actions and those events in the same way.
         by_hand.run_until(by_hand.now() + tuning.interval_us, 137);
@@ -114,7 +114,7 @@ fn interactive_run_replays_from_its_recording() {
 #[test]
 fn latencies_do_not_depend_on_the_loss_rate() {
     let first_arrival = |loss_ppm: u32| {
-        let mut scenario = Scenario { nodes: 8, ..Scenario::default() };
+        let mut scenario = Scenario::new(8);
         scenario.network.loss_ppm = loss_ppm;
         let mut sim = start(scenario);
         while sim.in_flight().count() < 12 {
@@ -147,7 +147,7 @@ fn clone_continues_independently_with_the_same_trace() {
 
 #[test]
 fn clone_shares_unmodified_nodes() {
-    let mut sim = start(Scenario { nodes: 50, ..Scenario::default() });
+    let mut sim = start(Scenario::new(50));
     run_for(&mut sim, 3_000);
     let copy = sim.clone();
     assert_eq!(sim.unshared(&copy).count(), 0);

@@ -8,7 +8,7 @@ use rumormill_sim::{Act, Latency, Network, Scenario};
 #[ignore = "second tier"]
 fn run_with_every_fault_replays_exactly() {
     let seconds = Duration::from_secs;
-    let mut sim = start(Scenario { nodes: 9, seed: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(9).with_seed(5));
     let chances = Network {
         duplicate_ppm: 50_000,
         reorder_ppm: 50_000,

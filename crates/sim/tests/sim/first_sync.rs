@@ -50,7 +50,7 @@ fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
 fn sync_over_a_slow_link_does_not_send_batches_repeatedly() {
     const KEYS: u64 = 100;
     const VALUE_BYTES: u64 = 60_000;
-    let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
+    let mut sim = start(Scenario::new(3));
     for key in 0..KEYS {
         set(&mut sim, 1, &format!("k{key}"), "x".repeat(VALUE_BYTES as usize));
     }

@@ -21,7 +21,7 @@ fn deletes(sim: &Sim) -> usize {
 fn deleted_keys_do_not_reappear_after_tombstones_are_purged() {
     let limits = Limits { deletes_us: Duration::from_secs(10), ..Limits::default() };
     for seed in 1..=6 {
-        let mut sim = start(Scenario { nodes: 20, seed, limits, ..Scenario::default() });
+        let mut sim = start(Scenario::new(20).with_seed(seed).with_limits(limits));
         run_for(&mut sim, 2_000);
         (0..20).for_each(|n| set(&mut sim, n, &format!("key-{n:02}"), n));
         within(&mut sim, 5_000, "equal", Sim::is_converged);

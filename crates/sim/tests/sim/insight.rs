@@ -5,7 +5,7 @@ use rumormill_sim::{Act, Scenario, Sim};
 
 fn tuned(strategy: Strategy, nodes: u32) -> Sim {
     let tuning = Tuning { strategy, ..Tuning::default() };
-    let mut sim = start(Scenario { nodes, seed: 5, tuning, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_seed(5).with_tuning(tuning));
     run_for(&mut sim, 1_000);
     sim
 }

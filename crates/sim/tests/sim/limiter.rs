@@ -17,7 +17,7 @@ fn most_within(limiter: LimiterConfig, trace: &[TraceRecord]) -> u64 {
 
 fn limited(limiter: LimiterConfig, strategy: Strategy, nodes: u32) -> Sim {
     let tuning = Tuning { limiter, strategy, fanout: 2, ..Tuning::default() };
-    let mut sim = start(Scenario { nodes, tuning, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_tuning(tuning));
     sim.keep_trace(u32::MAX);
     sim
 }

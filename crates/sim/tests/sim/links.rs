@@ -9,7 +9,7 @@ fn simultaneous_dials_leave_one_link_and_lose_no_frames() {
     let latency = Latency::Fixed(ms(20));
     let tuning =
         Tuning { strategy: Strategy::Tree, link_idle_us: Duration::from_secs(2), ..Tuning::default() };
-    let mut sim = start(Scenario { nodes: 2, tuning, ..Scenario::default() });
+    let mut sim = start(Scenario::new(2).with_tuning(tuning));
     apply(&mut sim, Act::Network(Network { latency, ..Network::default() }));
     sim.keep_trace(u32::MAX);
     run_for(&mut sim, 200);
@@ -49,7 +49,7 @@ fn dial_is_refused_by_a_crashed_host_and_times_out_in_a_partition() {
             })
             .collect()
     };
-    let mut scenario = Scenario { nodes: 2, ..Scenario::default() };
+    let mut scenario = Scenario::new(2);
     scenario.network.latency = Latency::Fixed(ms(10));
     let mut sim = start(scenario.clone());
     run_for(&mut sim, 1_000);
@@ -70,7 +70,7 @@ fn dial_is_refused_by_a_crashed_host_and_times_out_in_a_partition() {
 #[ignore = "second tier"]
 fn link_count_stays_within_the_limit() {
     let tuning = Tuning { links_max: 6, fanout: 2, ..Tuning::default() };
-    let mut sim = start(Scenario { nodes: 60, tuning, ..Scenario::default() });
+    let mut sim = start(Scenario::new(60).with_tuning(tuning));
     for _ in 0..200 {
         run_for(&mut sim, 100);
         let most = engines(&sim).map(|engine| engine.link_count()).max().expect("nodes are up");
@@ -93,7 +93,7 @@ fn idle_cluster_keeps_only_the_links_of_its_strategy() {
     // With `hybrid`, each of the 200 nodes keeps links to 19 peers at fixed offsets on the member ring.
     for (strategy, nodes, made) in [(Strategy::Tree, 15, 28), (Strategy::Hybrid, 200, 19 * 200)] {
         let tuning = Tuning { fanout: 0, strategy, ..Tuning::default() };
-        let mut sim = start(Scenario { nodes, tuning, ..Scenario::default() });
+        let mut sim = start(Scenario::new(nodes).with_tuning(tuning));
         run_for(&mut sim, 60_000);
         let links: u32 = engines(&sim).map(|engine| engine.link_count()).sum();
         assert!(links <= 2 * made, "{strategy}: {links} link ends where {made} links are made");
@@ -111,7 +111,7 @@ fn simultaneous_joins_do_not_create_a_full_mesh() {
     for nodes in cases(1, [100, 300]) {
         for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
             let tuning = Tuning { strategy, ..Tuning::default() };
-            let scenario = Scenario { nodes, tuning, start: Start::Join, ..Scenario::default() };
+            let scenario = Scenario::new(nodes).with_tuning(tuning).with_start(Start::Join);
             let mut sim = start(scenario);
             within(&mut sim, 20_000, "complete", |sim| {
                 engines(sim).all(|engine| engine.members().active_count() == nodes)
@@ -130,7 +130,7 @@ fn simultaneous_joins_do_not_create_a_full_mesh() {
 #[test]
 #[ignore = "second tier"]
 fn write_crosses_between_zones_once() {
-    let mut sim = start(Scenario { nodes: 60, ..Scenario::default() });
+    let mut sim = start(Scenario::new(60));
     apply(&mut sim, Act::Zones { sizes: vec![12], latency: Latency::Fixed(ms(80)) });
     run_for(&mut sim, 30_000);
     for writer in [3, 40] {
@@ -153,7 +153,7 @@ fn write_crosses_between_zones_once() {
 #[test]
 fn pairwise_latencies_are_constant() {
     let network = Network { latency: Latency::Fixed(ms(5)), ..Network::default() };
-    let mut sim = start(Scenario { nodes: 30, network, ..Scenario::default() });
+    let mut sim = start(Scenario::new(30).with_network(network));
     apply(&mut sim, Act::Distances { min_us: ms(10), max_us: ms(150) });
     run_for(&mut sim, 5_000);
     let mut took = Vec::new();

@@ -6,7 +6,7 @@ use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
 fn lossy(nodes: u32, seed: u64, percent: u32) -> Scenario {
     let network = Network { loss_ppm: percent * 10_000, ..Network::default() };
-    Scenario { nodes, seed, network, ..Scenario::default() }
+    Scenario::new(nodes).with_seed(seed).with_network(network)
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn hybrid_converges_with_30_percent_loss() {
 #[test]
 fn random_gossip_reaches_joining_nodes_with_30_percent_loss() {
     let tuning = Tuning { strategy: Strategy::Random, ..Tuning::default() };
-    let mut sim = start(Scenario { tuning, start: Start::Join, ..lossy(15, 3, 30) });
+    let mut sim = start(lossy(15, 3, 30).with_tuning(tuning).with_start(Start::Join));
     set(&mut sim, 0, "color", "red");
     within(&mut sim, 40_000, "informed", |sim| sim.informed() == 15);
 }
@@ -91,7 +91,7 @@ fn long_repair_sends_most_batches_once() {
     for duplicate_ppm in [0, 50_000] {
         let network = Network { latency: Latency::Fixed(ms(50)), duplicate_ppm, ..Network::default() };
         let limits = Limits { looked_at: 10, ..Limits::default() };
-        let mut sim = start(Scenario { nodes: 2, network, limits, ..Scenario::default() });
+        let mut sim = start(Scenario::new(2).with_network(network).with_limits(limits));
         apply(&mut sim, Act::Crash { node: 1 });
         (0..PAGES * 10).for_each(|key| set(&mut sim, 0, &format!("key-{key}"), true));
         run_for(&mut sim, 30_000);

@@ -10,7 +10,8 @@ fn member_lists_converge_after_a_join_storm() {
         for seed in 1..=seeds {
             for strategy in [Strategy::Hybrid, Strategy::Random] {
                 let tuning = Tuning { strategy, ..Tuning::default() };
-                let scenario = Scenario { nodes, seed, tuning, start: Start::Join, ..Scenario::default() };
+                let scenario =
+                    Scenario::new(nodes).with_seed(seed).with_tuning(tuning).with_start(Start::Join);
                 let mut sim = start(scenario);
                 set(&mut sim, 0, "color", "red");
                 within(&mut sim, 10_000, "in agreement on the members", members_agree);
@@ -28,7 +29,7 @@ fn member_lists_converge_after_a_join_storm() {
 fn member_lists_converge_quickly_after_joins_in_waves() {
     let nodes = 300;
     let wave = 50;
-    let mut sim = start(Scenario { nodes, start: Start::Join, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_start(Start::Join));
     for node in wave..nodes {
         apply(&mut sim, Act::Crash { node });
     }
@@ -48,7 +49,7 @@ fn member_lists_converge_quickly_after_joins_in_waves() {
 fn burst_of_member_updates_is_batched_in_a_large_cluster() {
     let nodes = 600;
     let changes = 200;
-    let mut sim = start(Scenario { nodes, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes));
     run_for(&mut sim, 2_000);
     let before = sim.sent_of_kind(MessageKind::Members).messages;
     for change in 0..changes {
@@ -69,7 +70,7 @@ fn burst_of_member_updates_is_batched_in_a_large_cluster() {
 #[ignore = "second tier"]
 fn crashed_node_is_marked_down_and_alive_again_after_restart() {
     for seed in 1..=5 {
-        let mut sim = start(Scenario { nodes: 20, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(20).with_seed(seed));
         run_for(&mut sim, 1_000);
         apply(&mut sim, Act::Increment { node: 7, key: "visits".into(), by: 5 });
         set(&mut sim, 3, "color", "red");
@@ -104,7 +105,7 @@ fn crashed_node_is_marked_down_and_alive_again_after_restart() {
 #[test]
 fn quick_restart_is_detected_and_loses_no_replicated_data() {
     for seed in 1..=10 {
-        let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(5).with_seed(seed));
         run_for(&mut sim, 1_000);
         set(&mut sim, 0, "color", "red");
         run_for(&mut sim, 500);
@@ -121,7 +122,7 @@ fn quick_restart_is_detected_and_loses_no_replicated_data() {
 
 #[test]
 fn graceful_leave_is_marked_left_not_down() {
-    let mut sim = start(Scenario { nodes: 12, ..Scenario::default() });
+    let mut sim = start(Scenario::new(12));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Leave { node: 5 });
     within(&mut sim, 2_000, "left on all nodes", |sim| {
@@ -139,7 +140,7 @@ fn graceful_leave_is_marked_left_not_down() {
 #[ignore = "second tier"]
 fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
     for seed in 1..=5 {
-        let mut sim = start(Scenario { nodes: 60, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(60).with_seed(seed));
         run_for(&mut sim, 1_000);
         let linked = engine(&sim, 5).linked_peers();
         let dying: Vec<u32> = (0..60).filter(|at| linked.contains(sim.node(*at).id)).collect();
@@ -160,7 +161,7 @@ fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
 /// their seeds.
 #[test]
 fn cluster_reforms_after_all_but_one_node_crash() {
-    let mut sim = start(Scenario { nodes: 10, ..Scenario::default() });
+    let mut sim = start(Scenario::new(10));
     run_for(&mut sim, 1_000);
     set(&mut sim, 9, "color", "red");
     run_for(&mut sim, 500);
@@ -173,7 +174,7 @@ fn cluster_reforms_after_all_but_one_node_crash() {
 
 #[test]
 fn idle_cluster_has_no_false_suspicions() {
-    let mut sim = start(Scenario { nodes: 30, ..Scenario::default() });
+    let mut sim = start(Scenario::new(30));
     run_for(&mut sim, 30_000);
     assert!(members_agree(&sim));
     assert!(engines(&sim).all(|engine| engine.members().iter().all(|m| m.incarnation == Incarnation(1))));

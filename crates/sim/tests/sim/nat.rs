@@ -6,7 +6,7 @@ const LATENCY_MS: u64 = 10;
 
 fn joining(nodes: u32) -> Sim {
     let network = Network { latency: Latency::Fixed(ms(LATENCY_MS)), ..Network::default() };
-    let mut sim = start(Scenario { nodes, network, start: Start::Join, ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_network(network).with_start(Start::Join));
     sim.keep_trace(u32::MAX);
     sim
 }

@@ -13,7 +13,7 @@ fn share_cpu(sim: &mut Sim, message_us: u64) {
 /// Starts all nodes together on a processor that their idle rounds would use to about a fifth.
 fn start_overloaded(seed: u64) -> Sim {
     let network = Network { latency: Latency::Fixed(Duration::from_micros(100)), ..Network::default() };
-    let mut sim = start(Scenario { nodes: NODES, seed, network, start: Start::Join, ..Scenario::default() });
+    let mut sim = start(Scenario::new(NODES).with_seed(seed).with_network(network).with_start(Start::Join));
     sim.keep_trace(u32::MAX);
     share_cpu(&mut sim, 100);
     sim
@@ -48,7 +48,7 @@ fn severe_overload_detects_a_frozen_member_and_often_spares_the_others() {
 
 /// Freezes a member for ten minutes of an overload, and asserts that all nodes detect that.
 fn severe_overload_marks_a_running_node_down(seed: u64) -> bool {
-    let mut sim = start(Scenario { nodes: 30, seed, ..Scenario::default() });
+    let mut sim = start(Scenario::new(30).with_seed(seed));
     sim.keep_trace(u32::MAX);
     run_for(&mut sim, 5_000);
     // The rounds alone need more than the whole processor.

@@ -40,7 +40,7 @@ fn nodes_converge_within_two_intervals_after_a_partition_heals() {
     for (nodes, seeds) in cases(3, [(2, 20), (3, 20), (10, 10), (100, 1)]) {
         for seed in 1..=seeds {
             for cut_ms in [1_500, 4_000, 12_000] {
-                let scenario = Scenario { nodes, seed, ..Scenario::default() };
+                let scenario = Scenario::new(nodes).with_seed(seed);
                 let half = (0..nodes).step_by(2).collect();
                 let (mut sim, _) = cut_and_heal(scenario.clone(), half, cut_ms);
                 within(&mut sim, 4_000, "in agreement on the members", members_agree);
@@ -58,7 +58,7 @@ fn nodes_converge_within_two_intervals_after_a_partition_heals() {
 #[ignore = "second tier"]
 fn healing_a_partition_withdraws_no_service() {
     for seed in 1..=20 {
-        let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(5).with_seed(seed));
         for node in 0..5 {
             let service = "shop".into();
             let reason = String::new();
@@ -85,7 +85,7 @@ fn healing_a_partition_withdraws_no_service() {
 #[ignore = "second tier"]
 fn node_that_misses_a_refutation_still_converges() {
     for seed in cases(1, [1, 2]) {
-        let mut sim = start(Scenario { nodes: 100, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(100).with_seed(seed));
         run_for(&mut sim, 2_500);
         apply(&mut sim, Act::Partition { groups: vec![(0..100).step_by(2).collect()] });
         run_for(&mut sim, 12_000);
@@ -98,7 +98,7 @@ fn node_that_misses_a_refutation_still_converges() {
 fn random_gossip_converges_after_a_partition_heals() {
     for seed in 1..=5 {
         let tuning = Tuning { strategy: Strategy::Random, ..Tuning::default() };
-        let mut sim = start(Scenario { nodes: 10, seed, tuning, ..Scenario::default() });
+        let mut sim = start(Scenario::new(10).with_seed(seed).with_tuning(tuning));
         apply(&mut sim, Act::Partition { groups: vec![vec![0, 1, 2], vec![3, 4]] });
         for node in [0, 3, 9] {
             apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -112,7 +112,7 @@ fn random_gossip_converges_after_a_partition_heals() {
 
 #[test]
 fn partition_cuts_only_paths_between_groups() {
-    let mut sim = start(Scenario { nodes: 6, ..Scenario::default() });
+    let mut sim = start(Scenario::new(6));
     apply(&mut sim, Act::Partition { groups: vec![vec![0, 1], vec![2]] });
     assert!(!sim.is_cut(0, 1));
     assert!(sim.is_cut(0, 2));
@@ -135,7 +135,7 @@ fn partition_cuts_only_paths_between_groups() {
 
 #[test]
 fn frames_in_flight_across_a_partition_are_marked_lost() {
-    let mut sim = start(Scenario { nodes: 10, ..Scenario::default() });
+    let mut sim = start(Scenario::new(10));
     run_for(&mut sim, 1_000);
     set(&mut sim, 0, "color", "red");
     let under_way: Vec<_> =
@@ -158,7 +158,7 @@ fn frames_in_flight_across_a_partition_are_marked_lost() {
 /// path is restored.
 #[test]
 fn single_cut_link_does_not_block_delivery() {
-    let mut sim = start(Scenario { nodes: 8, ..Scenario::default() });
+    let mut sim = start(Scenario::new(8));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::CutLink { a: 0, b: 1 });
     run_for(&mut sim, 6_000);
@@ -172,7 +172,7 @@ fn single_cut_link_does_not_block_delivery() {
 #[test]
 #[ignore = "second tier"]
 fn dial_rate_stays_bounded_during_a_long_partition() {
-    let mut sim = start(Scenario { nodes: 40, ..Scenario::default() });
+    let mut sim = start(Scenario::new(40));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Partition { groups: vec![(0..20).collect()] });
     within(&mut sim, 25_000, "marked down across the partition", |sim| {

@@ -11,7 +11,7 @@ use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start, Timed};
 
 fn named(name: &str, nodes: u32) -> Scenario {
-    Scenario { name: name.into(), nodes, ..Scenario::default() }
+    Scenario::new(nodes).with_name(name)
 }
 
 fn restart(node: u32, data: bool) -> Act {
@@ -28,7 +28,7 @@ fn all_know(sim: &Sim, count: u32) -> bool {
 fn isolated_node_rejoins_after_marking_all_members_down() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let tuning = Tuning { strategy, ..Tuning::default() };
-        let mut sim = start(Scenario { tuning, ..named("a-node-that-lost-everyone", 12) });
+        let mut sim = start(named("a-node-that-lost-everyone", 12).with_tuning(tuning));
         run_for(&mut sim, 2_000);
         apply(&mut sim, Act::Partition { groups: vec![vec![4]] });
         within(&mut sim, 60_000, "alone", |sim| engine(sim, 4).members().active_count() == 1);
@@ -48,7 +48,7 @@ fn member_lists_are_complete_despite_lost_join_messages() {
     for seed in 1..=5 {
         let network = Network { loss_ppm: 300_000, ..Network::default() };
         let scenario = named("a-lost-join", 20);
-        let mut sim = start(Scenario { seed, network, start: Start::Join, ..scenario });
+        let mut sim = start(scenario.with_seed(seed).with_network(network).with_start(Start::Join));
         within(&mut sim, 10_000, "complete", |sim| all_know(sim, 20));
     }
 }
@@ -86,7 +86,7 @@ fn incarnations_stabilise_after_a_mass_restart() {
 #[ignore = "second tier"]
 fn left_members_are_removed_and_can_rejoin() {
     let tuning = Tuning { forget_us: Duration::from_secs(30), ..Tuning::default() };
-    let mut sim = start(Scenario { tuning, ..named("left-and-reaped", 40) });
+    let mut sim = start(named("left-and-reaped", 40).with_tuning(tuning));
     run_for(&mut sim, 2_000);
     for node in 10..40 {
         apply(&mut sim, Act::Leave { node });
@@ -128,7 +128,7 @@ fn same_name_at_a_new_address_is_the_same_member() {
 #[ignore = "second tier"]
 fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
     let network = Network { bandwidth_bytes_per_s: 2_000_000, ..Network::default() };
-    let mut sim = start(Scenario { network, ..named("ten-megabytes-behind", 4) });
+    let mut sim = start(named("ten-megabytes-behind", 4).with_network(network));
     let value = "x".repeat(50_000);
     for n in 0..200 {
         set(&mut sim, n % 4, &format!("large-{n:03}"), value.as_str());
@@ -176,7 +176,7 @@ fn digest_stays_small_with_over_500_writers() {
 #[ignore = "second tier"]
 fn old_incarnations_do_not_increase_idle_traffic() {
     let tuning = Tuning { forget_us: Duration::from_secs(20), ..Tuning::default() };
-    let mut sim = start(Scenario { tuning, ..named("dead-incarnations", 6) });
+    let mut sim = start(named("dead-incarnations", 6).with_tuning(tuning));
     let quiet_bytes = |sim: &mut Sim| {
         let before = sim.totals().bytes;
         run_for(sim, 20_000);
@@ -221,7 +221,7 @@ fn oversized_value_is_rejected_and_large_value_is_delivered() {
 #[ignore = "second tier"]
 fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     let network = Network { bandwidth_bytes_per_s: 50_000, ..Network::default() };
-    let mut sim = start(Scenario { network, ..named("backpressure", 8) });
+    let mut sim = start(named("backpressure", 8).with_network(network));
     run_for(&mut sim, 2_000);
     let value = "x".repeat(1_000);
     for turn in 0..3_000_u32 {
@@ -268,7 +268,7 @@ fn flapping_members_cause_no_message_storm() {
         until_us: Duration::from_secs(60),
     };
     let acts = vec![Timed { at_us: Duration::ZERO, act: churn }];
-    let mut sim = start(Scenario { acts, ..named("flapping-members", 50) });
+    let mut sim = start(named("flapping-members", 50).with_acts(acts));
     run_for(&mut sim, 60_000);
     let storm = sim.totals();
     let flaps = 10 * 60 / 4;
@@ -303,7 +303,7 @@ fn dissemination_terminates_on_high_latency_links() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let network = Network { latency: Latency::Fixed(ms(3_000)), ..Network::default() };
         let tuning = Tuning { strategy, ..Tuning::default() };
-        let mut sim = start(Scenario { network, tuning, ..named("slow-links", 20) });
+        let mut sim = start(named("slow-links", 20).with_network(network).with_tuning(tuning));
         run_for(&mut sim, 30_000);
         set(&mut sim, 0, "color", "red");
         within(&mut sim, 200_000, "converged", |sim| sim.is_converged() && sim.informed() == 20);
@@ -320,7 +320,7 @@ fn dissemination_terminates_on_high_latency_links() {
 #[ignore = "second tier"]
 fn suspicions_stop_for_a_node_reachable_through_one_peer() {
     for seed in cases(1, 1..=3) {
-        let mut sim = start(Scenario { seed, ..named("one-way-in", 12) });
+        let mut sim = start(named("one-way-in", 12).with_seed(seed));
         run_for(&mut sim, 3_000);
         for other in 2..12 {
             apply(&mut sim, Act::CutLink { a: 0, b: other });
@@ -339,7 +339,7 @@ fn suspicions_stop_for_a_node_reachable_through_one_peer() {
 #[ignore = "second tier"]
 fn writes_flow_both_ways_for_a_node_that_can_send_to_only_one_peer() {
     for seed in cases(3, 1..=12) {
-        let mut sim = start(Scenario { seed, ..named("half-cut", 12) });
+        let mut sim = start(named("half-cut", 12).with_seed(seed));
         run_for(&mut sim, 3_000);
         (2..12).for_each(|to| apply(&mut sim, Act::CutOneWay { from: 0, to }));
         for turn in 0..100 {

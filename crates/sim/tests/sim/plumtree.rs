@@ -54,8 +54,7 @@ fn steady_state_delivers_each_write_about_once_per_node() {
 #[ignore = "second tier"]
 fn tree_recovers_from_crashes_during_a_broadcast() {
     for seed in 1..=6 {
-        let mut sim =
-            with_formed_tree(Scenario { nodes: 60, seed, tuning: tuning(0), ..Scenario::default() });
+        let mut sim = with_formed_tree(Scenario::new(60).with_seed(seed).with_tuning(tuning(0)));
         let sender = seed as u32;
         set(&mut sim, sender, "color", "red");
         run_for(&mut sim, 22);
@@ -85,7 +84,7 @@ fn concurrent_writes_are_delivered_despite_loss() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 150_000, ..Network::default() };
         let mut sim =
-            with_formed_tree(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
+            with_formed_tree(Scenario::new(30).with_seed(seed).with_tuning(tuning(1)).with_network(network));
         for turn in 0..4 {
             for node in 0..30 {
                 apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -103,8 +102,7 @@ fn concurrent_writes_are_delivered_despite_loss() {
 #[ignore = "second tier"]
 fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
     for seed in [1, 2] {
-        let mut sim =
-            with_formed_tree(Scenario { nodes: 50, seed, tuning: tuning(1), ..Scenario::default() });
+        let mut sim = with_formed_tree(Scenario::new(50).with_seed(seed).with_tuning(tuning(1)));
         for node in 0..50 {
             apply(&mut sim, Act::CutLink { a: node, b: (node * 13 + 5) % 50 });
         }
@@ -131,7 +129,7 @@ fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
 
 #[test]
 fn joining_nodes_enter_the_tree_immediately() {
-    let mut sim = start(Scenario { nodes: 40, start: Start::Join, tuning: tuning(1), ..Scenario::default() });
+    let mut sim = start(Scenario::new(40).with_start(Start::Join).with_tuning(tuning(1)));
     within(&mut sim, 10_000, "all known", |sim| {
         (0..40).all(|node| engine(sim, node).members().active_count() == 40)
     });
@@ -165,7 +163,7 @@ fn broadcasts_survive_the_failure_of_half_the_nodes() {
 fn seed_determines_the_trace_hash() {
     let run = |seed| {
         let network = Network { loss_ppm: 50_000, ..Network::default() };
-        let mut sim = start(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
+        let mut sim = start(Scenario::new(30).with_seed(seed).with_tuning(tuning(1)).with_network(network));
         for node in 0..30 {
             set(&mut sim, node, &format!("key-{}", node % 4), node);
             run_for(&mut sim, 70);
@@ -180,7 +178,7 @@ fn seed_determines_the_trace_hash() {
 
 #[test]
 fn strategy_can_be_changed_at_run_time() {
-    let mut sim = with_formed_tree(Scenario { nodes: 30, tuning: tuning(1), ..Scenario::default() });
+    let mut sim = with_formed_tree(Scenario::new(30).with_tuning(tuning(1)));
     for strategy in
         [Strategy::Hybrid, Strategy::Plumtree, Strategy::Tree, Strategy::Plumtree, Strategy::Random]
     {
@@ -200,7 +198,7 @@ fn fifty_nodes_converge_despite_loss_and_crashes() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 100_000, ..Network::default() };
         let mut sim =
-            with_formed_tree(Scenario { nodes: 50, seed, tuning: tuning(1), network, ..Scenario::default() });
+            with_formed_tree(Scenario::new(50).with_seed(seed).with_tuning(tuning(1)).with_network(network));
         for turn in 0..40 {
             let node = 10 + turn * 7 % 40;
             apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -221,7 +219,7 @@ fn fifty_nodes_converge_despite_loss_and_crashes() {
 fn tight_rate_limit_delays_writes_but_loses_none() {
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };
     let tuning = Tuning { limiter, ..tuning(1) };
-    let mut sim = with_formed_tree(Scenario { nodes: 30, tuning, ..Scenario::default() });
+    let mut sim = with_formed_tree(Scenario::new(30).with_tuning(tuning));
     for turn in 0..90 {
         apply(&mut sim, Act::Increment { node: turn % 30, key: "n".into(), by: 1 });
         run_for(&mut sim, 10);

@@ -9,7 +9,7 @@ use rumormill_sim::{Act, ActError, Latency, Network, Scenario, Sim, Timed};
 fn slow_node_handles_inputs_late_and_in_order() {
     let latency = Latency::Fixed(ms(10));
     let network = Network { latency, ..Network::default() };
-    let mut sim = start(Scenario { nodes: 4, network, ..Scenario::default() });
+    let mut sim = start(Scenario::new(4).with_network(network));
     run_for(&mut sim, 3_000);
     apply(&mut sim, Act::Slow { node: 3, delay_us: ms(200) });
     (0..40).for_each(|_| {
@@ -33,7 +33,7 @@ fn slow_node_handles_inputs_late_and_in_order() {
 #[test]
 fn paused_node_resumes_with_its_data_and_catches_up() {
     for seed in 1..=5 {
-        let mut sim = start(Scenario { nodes: 8, seed, ..Scenario::default() });
+        let mut sim = start(Scenario::new(8).with_seed(seed));
         run_for(&mut sim, 1_000);
         increment(&mut sim, 5);
         apply(&mut sim, Act::Pause { node: 5 });
@@ -65,7 +65,7 @@ fn paused_node_resumes_with_its_data_and_catches_up() {
 
 #[test]
 fn crash_of_a_paused_node_drops_its_queued_frames() {
-    let mut sim = start(Scenario { nodes: 4, ..Scenario::default() });
+    let mut sim = start(Scenario::new(4));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Pause { node: 2 });
     (0..10).for_each(|_| increment(&mut sim, 0));
@@ -84,7 +84,7 @@ fn crash_of_a_paused_node_drops_its_queued_frames() {
 #[test]
 fn paused_node_applies_backpressure() {
     let tuning = Tuning { probe_us: Duration::from_secs(3_600), ..Tuning::default() };
-    let mut sim = start(Scenario { nodes: 2, tuning, ..Scenario::default() });
+    let mut sim = start(Scenario::new(2).with_tuning(tuning));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Pause { node: 1 });
     let value = "x".repeat(2_000);
@@ -112,7 +112,7 @@ fn churn_with_persistent_data_loses_no_writes() {
             until_us: Duration::from_secs(60),
         };
         let acts = vec![Timed { at_us: Duration::from_secs(1), act: churn }];
-        let mut sim = start(Scenario { nodes: 10, seed, acts, ..Scenario::default() });
+        let mut sim = start(Scenario::new(10).with_seed(seed).with_acts(acts));
         let mut sum = 0;
         let mut least = 10;
         while sim.now() < at(60_000) {
@@ -137,7 +137,7 @@ fn churn_with_persistent_data_loses_no_writes() {
 /// socket buffer.
 #[test]
 fn value_that_expired_during_a_pause_is_not_readable_after_resume() {
-    let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
+    let mut sim = start(Scenario::new(3));
     run_for(&mut sim, 3_000);
     apply(&mut sim, Act::Pause { node: 1 });
     apply(&mut sim, Act::SetFor { node: 0, key: "lock".into(), value: "a".into(), ttl_us: ms(3_000) });

@@ -137,7 +137,8 @@ fn longest_time(tuning: Tuning, experiment: Experiment) -> Duration {
     let mut longest = Duration::ZERO;
     for nodes in [5, 7, 30] {
         for seed in cases(3, 0..50) {
-            let mut sim = start(Scenario { nodes, seed, tuning, network, ..Scenario::default() });
+            let mut sim =
+                start(Scenario::new(nodes).with_seed(seed).with_tuning(tuning).with_network(network));
             sim.set_hashing(false);
             // Young and old clusters have different connections.
             run_for(&mut sim, [20_000, 3_000][seed as usize % 2]);

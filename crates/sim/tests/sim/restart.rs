@@ -18,7 +18,7 @@ fn everywhere(sim: &Sim, sum: i64) -> bool {
 
 #[test]
 fn restart_with_data_keeps_all_writes_and_uses_a_new_writer() {
-    let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(5));
     run_for(&mut sim, 500);
     apply(&mut sim, Act::Partition { groups: vec![vec![2]] });
     (0..3).for_each(|_| increment(&mut sim, 2, 1));
@@ -41,7 +41,7 @@ fn restart_with_data_keeps_all_writes_and_uses_a_new_writer() {
 
 #[test]
 fn restart_without_data_uses_a_new_writer_and_keeps_replicated_increments() {
-    let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
+    let mut sim = start(Scenario::new(5));
     run_for(&mut sim, 500);
     increment(&mut sim, 2, 3);
     within(&mut sim, 3_000, "informed", |sim| sim.informed() == 5);
@@ -59,7 +59,7 @@ fn restart_without_data_uses_a_new_writer_and_keeps_replicated_increments() {
 
 #[test]
 fn moved_node_is_reached_at_its_new_address() {
-    let mut sim = start(Scenario { nodes: 8, ..Scenario::default() });
+    let mut sim = start(Scenario::new(8));
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Crash { node: 7 });
     restart(&mut sim, 7, true, true);

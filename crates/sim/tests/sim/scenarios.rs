@@ -119,7 +119,7 @@ fn actions_round_trip_through_json() {
 
 #[test]
 fn scenarios_with_boundary_values_run_to_the_end() {
-    let one = Scenario { nodes: 1, ..Scenario::default() };
+    let one = Scenario::new(1);
     let slow = Network { latency: Latency::Fixed(LATENCY_MAX), ..Network::default() };
     let none = Tuning {
         limiter: LimiterConfig::Bucket { capacity: 0, refill_per_s: 0, reserve: 0 },
@@ -129,11 +129,11 @@ fn scenarios_with_boundary_values_run_to_the_end() {
     let still = Tuning { fanout: 0, arity: 0, ..Tuning::default() };
     let scenarios = [
         one.clone(),
-        Scenario { network: slow, ..Scenario::default() },
-        Scenario { tuning: none, ..Scenario::default() },
-        Scenario { network: all_lost, ..Scenario::default() },
-        Scenario { tuning: still, ..Scenario::default() },
-        Scenario { start: rumormill_sim::Start::Join, ..one },
+        Scenario::default().with_network(slow),
+        Scenario::default().with_tuning(none),
+        Scenario::default().with_network(all_lost),
+        Scenario::default().with_tuning(still),
+        one.with_start(rumormill_sim::Start::Join),
     ];
     for scenario in scenarios {
         let mut sim = start(scenario);
@@ -148,12 +148,12 @@ fn scenarios_with_boundary_values_run_to_the_end() {
 #[test]
 fn default_names_sort_in_index_order() {
     for nodes in [1, 2, 10, 11, 100, 101, 1_000, NODES_MAX] {
-        let scenario = Scenario { nodes, ..Scenario::default() };
+        let scenario = Scenario::new(nodes);
         let last = nodes - 1;
         assert!((1..nodes).all(|index| scenario.node_id(index - 1) < scenario.node_id(index)));
         assert_eq!(scenario.node_id(last).as_str(), format!("n{last}"));
     }
-    let hundred = Scenario { nodes: 100, ..Scenario::default() };
+    let hundred = Scenario::new(100);
     assert_eq!(hundred.address(7).as_str(), "ws://n07.sim/gossip");
     let sim = start(hundred);
     assert!(sim.iter().all(|node| sim.index_of(node.id) == Some(node.index)));
@@ -176,7 +176,7 @@ fn inapplicable_actions_return_an_error_and_have_no_effect() {
     assert_ne!(sim.trace_hash(), before, "the increment must change the trace");
 
     let twice = Timed { at_us: Duration::from_secs(1), act: Act::Crash { node: 0 } };
-    let mut sim = start(Scenario { acts: vec![twice.clone(), twice.clone()], ..Scenario::default() });
+    let mut sim = start(Scenario::default().with_acts(vec![twice.clone(), twice.clone()]));
     sim.run_to_end();
     assert_eq!(sim.acts_refused(), [(twice, ActError::NotUp(0))]);
 }

@@ -67,7 +67,7 @@ impl Run {
         // A link that stays open needs no further handshake, which would obscure the picture.
         let tuning = Tuning { link_idle_us: Duration::from_secs(3_600), ..tuning };
         let network = Network { latency: Latency::Fixed(LATENCY), ..Network::default() };
-        let scenario = Scenario { nodes, seed, tuning, network, ..Scenario::default() };
+        let scenario = Scenario::new(nodes).with_seed(seed).with_tuning(tuning).with_network(network);
         let mut sim = Sim::new(scenario).expect("the scenarios of the article are valid");
         sim.keep_trace(0);
         sim.set_hashing(false);

@@ -41,7 +41,7 @@ impl Plan {
 
     /// Creates a plan that keeps all actions in `script` and measures the last write.
     pub fn with_full_script(scenario: &Scenario, script: Vec<TimedOperation>) -> Self {
-        Self { scenario: Scenario { seed: 0, ..scenario.clone() }, script }
+        Self { scenario: scenario.clone().with_seed(0), script }
     }
 
     /// Returns the time of the write whose propagation is measured.
@@ -52,7 +52,7 @@ impl Plan {
 
     /// Returns the cluster scenario and the timed actions for one simulation run with the random seed `seed`.
     pub fn run(&self, seed: u64) -> (Scenario, Vec<TimedOperation>) {
-        (Scenario { seed, ..self.scenario.clone() }, self.script.clone())
+        (self.scenario.clone().with_seed(seed), self.script.clone())
     }
 
     /// Returns the simulated time at which a run stops even if its write has not reached all nodes.
@@ -78,8 +78,8 @@ mod tests {
             TimedOperation::new(at_us, Operation::Write { node, key: "k".into(), value: "v".into() })
         };
         let script = vec![write(900, 2), TimedOperation::new(500, Operation::Crash(1)), write(700, 3)];
-        let plan = Plan::new(&Scenario { seed: 4, ..Scenario::default() }, &script);
-        assert_eq!(plan, Plan::new(&Scenario { seed: 5, ..Scenario::default() }, &script));
+        let plan = Plan::new(&Scenario::default().with_seed(4), &script);
+        assert_eq!(plan, Plan::new(&Scenario::default().with_seed(5), &script));
         let (scenario, kept) = plan.run(9);
         assert_eq!(
             (scenario.seed, kept),

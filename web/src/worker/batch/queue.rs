@@ -146,7 +146,7 @@ pub(crate) mod tests {
     use rumormill_sim::Scenario;
 
     fn plan(strategy: Strategy, loss_ppm: u32) -> Plan {
-        let mut scenario = Scenario { nodes: 20, ..Scenario::default() };
+        let mut scenario = Scenario::new(20);
         scenario.tuning.strategy = strategy;
         scenario.network.loss_ppm = loss_ppm;
         Plan::new(&scenario, &[])

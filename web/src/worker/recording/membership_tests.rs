@@ -8,7 +8,7 @@ fn paused_node_does_not_keep_crashed_node_alive() {
     let acts =
         vec![at(4, Act::Pause { node: 3 }), at(4, Act::Crash { node: 4 }), at(25, Act::Resume { node: 3 })];
     let until_us = Duration::from_secs(30);
-    let (text, _) = traced(&Scenario { nodes: 5, start: Start::Join, acts, until_us, ..Scenario::default() });
+    let (text, _) = traced(&Scenario::new(5).with_start(Start::Join).with_acts(acts).with_until(until_us));
     // Real nodes record only their engine's events, and the trace of a crashed node is lost.
     let is_kept =
         |line: &&str| line.contains(r#""event":{"node""#) && !line.contains(r#""node":"n4","event""#);

@@ -40,7 +40,7 @@ fn eventful() -> Scenario {
         at(2_000, Act::Partition { groups: vec![vec![0, 1, 2, 3, 4], vec![5, 6, 7, 8, 9]] }),
         at(2_500, set(1, "blue")),
     ];
-    Scenario { nodes: 10, seed: 3, acts, until_us: Duration::from_secs(12), ..Scenario::default() }
+    Scenario::new(10).with_seed(3).with_acts(acts).with_until(Duration::from_secs(12))
 }
 
 fn opened(text: &str) -> Recording {
@@ -55,7 +55,7 @@ fn options(view: ViewRequest) -> ReportOptions {
 fn write_path_keeps_hop_of_node_that_received_it_again() {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let write = at(500, Act::Set { node: 0, key: "color".into(), value: "red".into() });
-    let mut scenario = Scenario { nodes: 30, acts: vec![write], ..eventful() };
+    let mut scenario = eventful().with_nodes(30).with_acts(vec![write]);
     let way_to = |scenario: &Scenario, node| {
         let mut recording = opened(&traced(scenario).0);
         recording.seek(11_000_000);
@@ -177,7 +177,7 @@ fn final_state_matches_simulator() {
 
 #[test]
 fn link_and_member_counts_match_engines_after_heal_and_restart() {
-    let mut scenario = Scenario { start: Start::Join, until_us: Duration::from_secs(90), ..eventful() };
+    let mut scenario = eventful().with_start(Start::Join).with_until(Duration::from_secs(90));
     let later = [(30, Act::Heal), (35, Act::Restart { node: 7, data: false, moved: false })];
     scenario.acts.extend(later.map(|(s, act)| Timed { at_us: Duration::from_secs(s), act }));
     let (text, sim) = traced(&scenario);
@@ -199,8 +199,7 @@ fn cut_paths_and_node_faults_match_lab() {
         at(700, Act::Clock { node: 3, skew_us: 60_000_000 }),
         at(2_000, Act::Heal),
     ];
-    let scenario =
-        Scenario { nodes: 5, seed: 3, acts, until_us: Duration::from_secs(3), ..Scenario::default() };
+    let scenario = Scenario::new(5).with_seed(3).with_acts(acts).with_until(Duration::from_secs(3));
     let (text, _) = traced(&scenario);
     let mut recording = opened(&text);
     recording.seek(1_000_000);
@@ -263,7 +262,7 @@ fn cut_and_healed(seed: u64) -> Scenario {
         at(5_500, Act::Crash { node: 7 }),
         at(5_700, Act::Restart { node: 7, data: false, moved: false }),
     ];
-    Scenario { nodes: 10, seed, acts, until_us: Duration::from_secs(8), ..Scenario::default() }
+    Scenario::new(10).with_seed(seed).with_acts(acts).with_until(Duration::from_secs(8))
 }
 
 #[test]
@@ -321,7 +320,7 @@ fn is_greeting(kind: MessageKind) -> bool {
 
 #[test]
 fn state_is_independent_of_seek_order() {
-    let (text, _) = traced(&Scenario { until_us: Duration::from_secs(40), nodes: 40, ..eventful() });
+    let (text, _) = traced(&eventful().with_until(Duration::from_secs(40)).with_nodes(40));
     let mut straight = opened(&text);
     let mut around = opened(&text);
     assert!(straight.summary().records > 2 * SPACING as u64, "{} records", straight.summary().records);

@@ -184,7 +184,7 @@ fn facts_of_restarted_node_apply_only_to_its_last_run() {
 
 #[test]
 fn simulator_recording_without_facts_follows_concurrent_writes_and_restarts() {
-    let mut scenario = Scenario { until_us: Duration::from_secs(30), ..eventful() };
+    let mut scenario = eventful().with_until(Duration::from_secs(30));
     let set = |node, value: &str| Act::Set { node, key: "color".into(), value: value.into() };
     let restart = Act::Restart { node: 7, data: false, moved: false };
     let acts =
@@ -243,8 +243,7 @@ fn simulator_recording_without_facts_is_never_wrong() {
             Timed { at_us: Duration::from_millis(2_000 + turn * 700 + rng.below(700)), act }
         };
         let acts = (0..12).map(act).collect();
-        let scenario =
-            Scenario { nodes: 5, seed, acts, until_us: Duration::from_secs(14), ..Scenario::default() };
+        let scenario = Scenario::new(5).with_seed(seed).with_acts(acts).with_until(Duration::from_secs(14));
         let mut recording = opened(&traced(&scenario).0);
         let mut sim = Sim::new(scenario).expect("a valid scenario");
         for at_us in (2_000_000..14_000_000).step_by(100_000) {

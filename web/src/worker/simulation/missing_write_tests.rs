@@ -12,7 +12,7 @@ impl Played {
     fn new(strategy: Strategy, limiter: LimiterConfig, loss_ppm: u32) -> Self {
         let tuning = Tuning { strategy, limiter, ..Tuning::default() };
         let network = Network { loss_ppm, ..Network::default() };
-        let scenario = Scenario { nodes: 15, seed: 3, tuning, network, ..Scenario::default() };
+        let scenario = Scenario::new(15).with_seed(3).with_tuning(tuning).with_network(network);
         let mut played =
             Self { sim: Sim::new(scenario).expect("a valid scenario"), loss_log: LossLog::default() };
         played.run(500);

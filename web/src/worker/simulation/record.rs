@@ -146,7 +146,7 @@ mod tests {
             TimedOperation::new(2_500_000, Operation::Crash(5)),
             TimedOperation::new(3_000_000, Operation::RestartWithData(5)),
         ];
-        let scenario = Scenario { nodes: 6, ..Scenario::default() };
+        let scenario = Scenario::new(6);
         let lines = rerun(scenario.clone(), &script, 8_000_000, true).expect("a valid run").lines;
         let mut recording = Recording::open(1, String::new(), lines.as_bytes()).expect("a valid recording");
         let mut run = Run::new(scenario).expect("a valid run");

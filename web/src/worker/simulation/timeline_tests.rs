@@ -9,7 +9,7 @@ fn write(node: u32, value: &str) -> Operation {
 
 /// Returns a timeline with trace hashing enabled, so that runs can be compared by hash.
 fn timeline(nodes: u32, script: Vec<TimedOperation>) -> Timeline {
-    let scenario = Scenario { nodes, seed: 9, ..Scenario::default() };
+    let scenario = Scenario::new(nodes).with_seed(9);
     let mut timeline = Timeline::new(1, scenario, script).expect("a valid scenario");
     timeline.run.sim.set_hashing(true);
     timeline.snapshots.clear();
@@ -207,7 +207,7 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
 
 #[test]
 fn zero_budget_takes_no_snapshots() {
-    let scenario = Scenario { nodes: 100, seed: 9, ..Scenario::default() };
+    let scenario = Scenario::new(100).with_seed(9);
     let mut timeline = Timeline::new(1, scenario, vec![]).expect("a valid scenario").with_budget(0);
     play(&mut timeline, 10_000_000);
     timeline.step_back();

@@ -10,7 +10,7 @@ fn worker() -> SimWorker {
 }
 
 fn start(nodes: u32, script: Vec<TimedOperation>) -> Request {
-    let scenario = Scenario { nodes, seed: 3, ..Scenario::default() };
+    let scenario = Scenario::new(nodes).with_seed(3);
     Request::new(
         SimCommand::Start { run: 7, scenario: Box::new(scenario), script, is_seekable: true },
         ReportOptions::default(),

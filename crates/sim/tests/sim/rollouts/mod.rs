@@ -57,7 +57,7 @@ fn cluster(nodes: u32) -> Sim {
 
 fn cluster_with(nodes: u32, setup: impl IntoIterator<Item = RolloutStep>) -> Sim {
     let limits = Limits { deletes_us: ms(10_000), ..Limits::default() };
-    let mut sim = start(Scenario { nodes, limits, until_us: ms(3_600_000), ..Scenario::default() });
+    let mut sim = start(Scenario::new(nodes).with_limits(limits).with_until(ms(3_600_000)));
     for setup_step in setup {
         step(&mut sim, setup_step);
     }

@@ -86,7 +86,7 @@ fn repair_commits_only_a_value_that_makes_the_service_healthy() {
 /// A consumer cannot distinguish a slow restore from one that hangs with the broken value, so a repair interrupts both.
 #[test]
 fn repair_that_interrupts_a_restore_and_fails_is_followed_by_another_restore() {
-    let mut sim = start(Scenario { nodes: 3, until_us: ms(3_600_000), ..Scenario::default() });
+    let mut sim = start(Scenario::new(3).with_until(ms(3_600_000)));
     step(&mut sim, deploy(10_000, CHECK_MS));
     set(&mut sim, 0, KEY, "old");
     within(&mut sim, 15_000, "loaded", |sim| all_use(sim, "old"));

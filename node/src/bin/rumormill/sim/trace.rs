@@ -39,8 +39,7 @@ mod tests {
 
     #[test]
     fn trace_file_has_header_and_does_not_change_hash() {
-        let scenario =
-            Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
+        let scenario = Scenario::default().with_name("short").with_until(Duration::from_secs(3));
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
         let with = run_traced(&scenario, Some(&path)).unwrap();
         let without = run_traced(&scenario, None).unwrap();
