@@ -1,16 +1,10 @@
 //! The name of a headless service, which resolves to the addresses of all pods.
 
+use super::host::Discovery;
 use super::state::Cluster;
 use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 use rumormill_agent::write::to_engine_duration;
-use rumormill_core::{Address, Instant};
-
-/// The state of a pod's task that resolves the name.
-pub(super) struct Discovery {
-    pub(super) name: SeedName,
-    interval_count: u64,
-    next_at: Instant,
-}
+use rumormill_core::Address;
 
 impl Cluster {
     /// Resolves the name for a pod that is starting.

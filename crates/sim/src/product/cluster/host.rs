@@ -1,6 +1,5 @@
 //! One machine with its disk, and the process that runs on it. This file imitates the builder.
 
-use super::discovery::Discovery;
 use super::disk::Disk;
 use crate::machine::Machine;
 use crate::product::support::{address, node_id, shifted};
@@ -9,6 +8,7 @@ use rumormill_agent::commit::{BatchSelector, CommitProgress};
 use rumormill_agent::history::{FileRewrite, HistorySettings, RewriteResult};
 use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
+use rumormill_agent::seeds::SeedName;
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
 use rumormill_core::config::SeedPolicy;
@@ -116,6 +116,13 @@ pub(super) struct DriverTasks {
     pub(super) check: Option<RunningCheck>,
     /// The declared check of the service that `sync` configures.
     pub(super) site_check: Option<CheckTracker>,
+}
+
+/// The state of a pod's task that resolves the name.
+pub(super) struct Discovery {
+    pub(super) name: SeedName,
+    pub(super) interval_count: u64,
+    pub(super) next_at: Instant,
 }
 
 pub(super) struct RunningCheck {

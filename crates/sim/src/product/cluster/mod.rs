@@ -2,9 +2,11 @@
 
 mod disk;
 mod host;
+mod commit;
 mod discovery;
 mod restore;
 mod session;
+mod uplink_table;
 mod state;
 mod drive;
 mod links;

@@ -3,7 +3,7 @@
 use super::disk::{Disk, DiskFault};
 use super::host::{Host, Options, Process, Stop};
 use super::session::SimSession;
-use super::uplinks::Uplinks;
+use super::uplink_table::Uplinks;
 use crate::latency::Latency;
 use crate::machine::MachineEnvironment;
 use crate::network::Connections;

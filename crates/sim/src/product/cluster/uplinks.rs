@@ -2,90 +2,19 @@
 
 use super::host::Stop;
 use super::state::Cluster;
+use super::uplink_table::{HubEnd, LeafEnd, Segment, Uplink};
 use crate::product::site::Flaw;
 use crate::product::support::SECRET;
 use crate::queue::Scheduled;
-use bytes::Bytes;
+use rumormill_agent::leaf_hub::HubOutput;
 use rumormill_agent::leaf_hub::protocol::SILENCE_MAX;
-use rumormill_agent::leaf_hub::{HubOutput, LeafIdentity, SessionId};
 use rumormill_agent::leaf_uplink::{ConnectionId, UplinkInput, UplinkOutput};
 use rumormill_core::{Duration, Instant};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 const RETRANSMISSION_DELAY: Duration = Duration::from_secs(1);
-
-#[derive(Default)]
-pub(crate) struct Uplinks {
-    connections: BTreeMap<u64, Uplink>,
-    last_number: u64,
-}
-
-struct Uplink {
-    leaf: usize,
-    hub: usize,
-    id: ConnectionId,
-    identity: LeafIdentity,
-    leaf_end: LeafEnd,
-    hub_end: HubEnd,
-    to_hub: VecDeque<(Instant, Segment)>,
-    to_leaf: VecDeque<(Instant, Segment)>,
-    /// The time of the latest message that the hub has read.
-    read_at: Instant,
-    paused_until: Instant,
-    /// The time of the queued event.
-    timer_at: Option<Instant>,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum LeafEnd {
-    Dialling { deadline: Instant },
-    Open,
-    Closed,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum HubEnd {
-    Admitted,
-    Session(SessionId),
-    Closed,
-}
-
-enum Segment {
-    Open,
-    Message(Bytes),
-    Close(String),
-}
-
-impl Uplinks {
-    /// Returns the hubs that have a session of this leaf.
-    pub(crate) fn hubs_serving(&self, identity: &LeafIdentity) -> Vec<usize> {
-        let own = self.connections.values().filter(|uplink| uplink.identity == *identity);
-        own.filter(|uplink| matches!(uplink.hub_end, HubEnd::Session(_))).map(|uplink| uplink.hub).collect()
-    }
-
-    fn find(&self, is_match: impl Fn(&Uplink) -> bool) -> Option<u64> {
-        self.connections.iter().find(|(_, uplink)| is_match(uplink)).map(|(number, _)| *number)
-    }
-
-    fn get(&mut self, number: u64) -> &mut Uplink {
-        self.connections.get_mut(&number).expect("only its own event removes a connection")
-    }
-}
-
-impl Uplink {
-    fn deadline(&self) -> Option<Instant> {
-        let dial_deadline = match self.leaf_end {
-            LeafEnd::Dialling { deadline } => Some(deadline),
-            _ => None,
-        };
-        let silence_deadline = (self.hub_end != HubEnd::Closed).then_some(self.read_at + SILENCE_MAX);
-        let next_read = self.to_hub.front().map(|(at, _)| self.paused_until.max(*at));
-        let next_arrival = self.to_leaf.front().map(|(at, _)| *at);
-        [dial_deadline, silence_deadline, next_read, next_arrival].into_iter().flatten().min()
-    }
-}
 
 impl Cluster {
     pub(super) fn perform_uplink_output(&mut self, leaf: usize, output: UplinkOutput) {

@@ -1,6 +1,6 @@
 //! Rolls back the bundle, and checks that a step back never returns to withdrawn files.
 
-use super::state::Operator;
+use super::state::{Operator, Withdrawal};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, SITE, key, node_id};
 use crate::product::truth::{NodeTruth, Write};
@@ -9,16 +9,6 @@ use rumormill_agent::request::{Deploy, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView};
 use rumormill_core::Instant;
-
-/// A step back.
-pub(super) struct Withdrawal {
-    /// The files that it replaced.
-    digest: String,
-    /// The position of its write in the truth.
-    position: usize,
-    /// The ID of its write in the history.
-    write_id: Option<String>,
-}
 
 impl Operator {
     /// Rolls back up to three times. Returns `true` if the node has accepted a rollback.

@@ -1,6 +1,5 @@
 //! The operator's memory, and the setup of its cluster.
 
-use super::revisions::Withdrawal;
 use crate::product::cluster::{Cluster, Options};
 use crate::product::support::CONFIG;
 use crate::scenario::{Defect, Symptom};
@@ -64,6 +63,16 @@ pub(super) struct Revocation {
     pub(super) node: usize,
     /// The node's number of crashes at the time. A later crash may lose the revocation.
     pub(super) crash_count: u64,
+}
+
+/// A rollback of the bundle by one step.
+pub(super) struct Withdrawal {
+    /// The files that it replaced.
+    pub(super) digest: String,
+    /// The position of its write in the truth.
+    pub(super) position: usize,
+    /// The ID of its write in the history.
+    pub(super) write_id: Option<String>,
 }
 
 pub(super) struct Operator {
