@@ -10,9 +10,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The crates, or modules of crates, in which even single files must not form a cycle.
-const CHECKED_BY_FILE: [(&str, &[&str]); 9] = [
+const CHECKED_BY_FILE: [(&str, &[&str]); 11] = [
     ("crates/agent/src", &[]),
+    ("crates/api/src", &[]),
     ("crates/demo/src", &[]),
+    ("crates/sim/src", &["product"]),
     ("node/src", &[]),
     ("node/src/bin/rumormill", &[]),
     ("core/src", &["broadcast"]),
@@ -45,7 +47,8 @@ fn listed_modules_have_no_cycle_between_files() {
     let project = Project::find().unwrap();
     let mut imports = Vec::new();
     for (directory, within) in CHECKED_BY_FILE {
-        let graph = Crate::read(&project.root().join(directory)).direct_imports();
+        let graph =
+            Crate::read_including(&project.root().join(directory), within.first().copied()).direct_imports();
         imports.extend(file_cycles(graph, within).iter().map(|import| format!("{directory}: {import}")));
     }
     assert!(imports.is_empty(), "these imports form dependency cycles:\n{}", imports.join("\n"));

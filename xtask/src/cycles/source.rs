@@ -14,8 +14,16 @@ pub(super) struct Crate {
 impl Crate {
     /// Reads the crate whose root file is in `directory`.
     pub(super) fn read(directory: &Path) -> Self {
+        Self::read_including(directory, None)
+    }
+
+    /// Like [`Self::read`], but includes the top-level module `name` even if only tests compile it.
+    pub(super) fn read_including(directory: &Path, name: Option<&str>) -> Self {
         let mut files = BTreeMap::new();
         read_files(directory, &[], &mut files);
+        if let Some(name) = name {
+            files.entry(Module::new()).or_default().push_str(&format!("mod {name};\n"));
+        }
         Self::new(&files)
     }
 
