@@ -26,7 +26,7 @@ pub(super) fn status(node: &str, version: u64) -> StatusView {
     view.incarnation = Incarnation(7);
     view.status = Status::Alive;
     view.address = Some(format!("ws://{node}:7700/gossip"));
-    view.version = "0.1.0".to_owned();
+    view.version = "1.2.3".to_owned();
     view.pid = 1;
     view.uptime_ms = 1;
     view.at_us = 1;

@@ -55,9 +55,9 @@ impl Screen {
         if self.claims.role == Role::Admin { self.api.as_ref() } else { None }
     }
 
-    /// Returns the API if the session may read the history, and the connected node has one.
+    /// Returns the API if the session may read the history.
     pub(super) fn history_api(&self) -> Option<Api> {
-        if self.view().has_facts() { self.admin_api().cloned() } else { None }
+        self.admin_api().cloned()
     }
 
     /// Returns the API if the session may start and abort rollouts, and the connected node has listed them.

@@ -181,8 +181,7 @@ impl Session {
         let mut view = self.model.borrow_mut();
         let now_ms = clock_ms();
         let request = view.requests.add(command, now_ms);
-        let takes_deadline = view.status.as_ref().is_some_and(|status| status.version != "0.1.0");
-        let deadline_us = takes_deadline.then(|| view.node_clock_us(now_ms) + WRITE_DEADLINE_US);
+        let deadline_us = view.status.is_some().then(|| view.node_clock_us(now_ms) + WRITE_DEADLINE_US);
         if !socket.send(&encode(request, ttl_ms, deadline_us)) {
             view.requests.interrupt();
         }
@@ -296,7 +295,7 @@ impl Session {
             return;
         }
         let writes = view.writes_at(u64::MAX);
-        if view.supports_rollouts() && view.queries.rollouts.start_request(writes, clock_ms()) {
+        if view.queries.rollouts.start_request(writes, clock_ms()) {
             self.fetch("rollouts", SessionEvent::Rollouts);
         }
         if view.supports_deployments() && view.queries.inventory.start_request(writes, clock_ms()) {

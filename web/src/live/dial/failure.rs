@@ -11,7 +11,7 @@ const QUOTE_CHARS_MAX: usize = 60;
 /// A node's demand for a credential.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Challenge {
-    /// The name of the cluster. Nodes before version 0.2.0 do not send it.
+    /// The name of the cluster, if the response contains it.
     pub cluster: Option<String>,
     /// The reason that the node rejected the credential, or `None` if the dashboard presented none.
     pub rejection: Option<String>,
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn rejection_by_a_released_node_quotes_its_explanation() {
+    fn rejection_without_a_known_reason_quotes_its_explanation() {
         let body = r#"{"type": "/problems/no-token", "detail": "too old"}"#;
         assert_eq!(Probe::from_response(401, body, false), Probe::SignIn(Challenge::default()));
         let rejection = Some("The node rejected the credential: too old.".to_owned());

@@ -74,7 +74,6 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     <ol class="gossip-topics" aria-label="Topics">{ for Topic::ALL.map(item) }</ol>
                 }
                 if let Some(text) = error(&view) { <p class="field-error" role="alert" data-testid="gossip-error">{ text }</p> }
-                if let Some(text) = limitation(&view) { <p class="muted" data-testid="gossip-limitation">{ text }</p> }
                 { join_hint(screen) }
                 <div class="gossip-foot">
                     { fault_controls(screen, shown) }
@@ -197,19 +196,6 @@ fn explanation(topic: Topic, is_in_one_process: bool) -> &'static str {
         Topic::Health => {
             "Each node forms its own view of a failed peer: it suspects the peer, and then marks it as down."
         }
-    }
-}
-
-/// Says what the connected node's version cannot show.
-fn limitation(view: &View) -> Option<&'static str> {
-    if !view.supports_samples() {
-        Some(
-            "Values and tokens need a connected node of version 0.6 or newer, and the messages of other nodes need 0.7.",
-        )
-    } else if !view.supports_activity() {
-        Some("The messages of other nodes need a connected node of version 0.7 or newer.")
-    } else {
-        None
     }
 }
 

@@ -102,11 +102,10 @@ impl View {
                     .iter()
                     .any(|record| matches!(record.event, TraceEvent::Node(Event::Service { .. })));
                 self.events.dropped = self.events.dropped.saturating_add(dropped);
-                self.events.add_records(records, self.has_facts());
+                self.events.add_records(records);
             }
             ServerMessage::Answer { id, reply } if id >= IDS_FROM => {
-                let has_facts = self.has_facts();
-                self.queries.on_reply(id, reply, &mut self.events, has_facts, now_ms);
+                self.queries.on_reply(id, reply, &mut self.events, now_ms);
                 self.remove_purged_members();
                 if let Some(propagation) = &mut self.queries.propagation {
                     let hops = propagation.take_hops(now_ms + HOP_DELAY_MS);
@@ -161,7 +160,6 @@ impl View {
         let cluster = Cluster {
             own: &status.node,
             members: self.queryable().collect(),
-            has_facts: self.has_facts(),
             has_purged_members: self.known_member_count() < self.members.len(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
@@ -178,7 +176,6 @@ impl View {
             demo: self.demo_kind(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
-            has_activity: self.supports_activity(),
         }
     }
 
@@ -208,25 +205,9 @@ impl View {
         })
     }
 
-    /// Returns `true` if the connected node's version records facts and a key history.
-    pub fn has_facts(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.1."))
-    }
-
-    /// Returns `true` if the connected node's version has the routes for rollouts.
-    pub fn supports_rollouts(&self) -> bool {
-        self.has_facts() && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.2."))
-    }
-
-    /// Returns `true` if the connected node's version selects the possible causes of a failure.
-    pub fn supports_diagnosis(&self) -> bool {
-        self.supports_rollouts()
-            && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.3."))
-    }
-
     /// Returns `true` if the connected node has the routes for the inventory and for the diffs of bundles.
     pub fn supports_deployments(&self) -> bool {
-        self.supports_diagnosis() && !self.is_simulated()
+        self.status.is_some() && !self.is_simulated()
     }
 
     /// Returns `true` once the connected node is known not to be a leaf.
@@ -237,21 +218,7 @@ impl View {
 
     /// Returns `true` if the connected node can list the leaves.
     pub fn supports_leaves(&self) -> bool {
-        let is_older = self.status.as_ref().is_some_and(|status| status.version.starts_with("0.4."));
-        self.supports_deployments() && self.is_member() && !is_older
-    }
-
-    /// Returns `true` if the connected node's version samples its members for the Gossip tab.
-    pub fn supports_samples(&self) -> bool {
-        let is_older =
-            |status: &StatusView| ["0.4.", "0.5."].iter().any(|old| status.version.starts_with(old));
-        self.supports_diagnosis() && !self.status.as_deref().is_some_and(is_older)
-    }
-
-    /// Returns `true` if the connected node's version adds the members' messages to their samples.
-    pub fn supports_activity(&self) -> bool {
-        self.supports_samples()
-            && !self.status.as_ref().is_some_and(|status| status.version.starts_with("0.6."))
+        self.supports_deployments() && self.is_member()
     }
 
     /// Returns all members, sorted by name.
@@ -395,7 +362,7 @@ impl View {
     /// messages would make it look like a leader. A member without an address cannot report its hop.
     fn is_drawn_as_hop(&self, message: &Flash) -> bool {
         let is_queryable = self.members.get(&message.to).is_some_and(|member| member.view.address.is_some());
-        message.is_payload && is_queryable && self.has_facts()
+        message.is_payload && is_queryable
     }
 
     fn animate(&mut self, flashes: Vec<Flash>, now_ms: u64) {

@@ -125,7 +125,6 @@ fn only_snapshots_and_updates_set_the_node_clock() {
 fn writes_that_the_connected_node_receives_are_not_animated_as_a_star() {
     for (kind, animated) in [(MessageKind::Delta, 0), (MessageKind::Summary, 1)] {
         let mut view = live();
-        view.status.as_mut().unwrap().version = "0.4.0".into();
         let event = Event::Received { from: id("b"), number: 1, kind, bytes: 9, news: true };
         view.apply(ServerMessage::Trace { records: vec![record(0, event)], dropped: 0 }, 2_000);
         assert_eq!(view.flashes.len(), animated, "{kind:?}");

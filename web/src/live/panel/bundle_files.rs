@@ -34,7 +34,7 @@ pub(in crate::live) fn BundleFiles(props: &BundleFilesProps) -> Html {
     let toggled = use_state(Set::<String>::new);
     let files = match &*response {
         _ if props.api.is_none() => {
-            return note("To see the files, connect to a real node of version 0.4.0 or later.");
+            return note("To see the files, connect to a real node.");
         }
         None => return note("Loading…"),
         Some(Err(why)) => return note(format!("Failed to load the files: {why}")),

@@ -141,10 +141,7 @@ fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
 fn warnings(preview: &RolloutStart) -> Html {
     let paragraph =
         |detail: &str| html! { <p data-testid="live-rollout-warning"><b>{ "Warning: " }</b>{ detail }</p> };
-    match &preview.warnings {
-        Some(warnings) => warnings.iter().map(|warning| paragraph(&warning.detail)).collect(),
-        None => paragraph("the node runs 0.3.0, so a crash loop or a dead machine may not stop the rollout"),
-    }
+    preview.warnings.iter().flatten().map(|warning| paragraph(&warning.detail)).collect()
 }
 
 /// Explains the first of several obstacles with one cause, and names the nodes of the others.

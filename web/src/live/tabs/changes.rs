@@ -44,7 +44,7 @@ pub(super) fn RecentChanges(ScreenProps { screen }: &ScreenProps) -> Html {
     let is_available = screen.history_api().is_some();
     let content = match list.as_deref() {
         _ if !is_available && before_us.is_none() => return Html::default(),
-        _ if !is_available => note("The history needs the admin role, and a node of version 0.2.0 or later."),
+        _ if !is_available => note("The history needs the admin role."),
         None => note("Loading…"),
         Some(Err(why)) => note(format!("Failed to load the history: {why}")),
         Some(Ok(ChangeList { enabled: false, .. })) => note("The connected node records no history."),
@@ -105,7 +105,7 @@ pub(super) struct CandidatesProps {
 /// Shows the node's diagnosis of a failing service.
 #[component]
 pub(super) fn Candidates(CandidatesProps { screen, service }: &CandidatesProps) -> Html {
-    let api = if screen.view().supports_diagnosis() { screen.history_api() } else { None };
+    let api = screen.history_api();
     let route = format!("history/diagnosis?service={}", encode(service));
     // Instances fail and recover without a write.
     let revision = (screen.store_revision << 32) + screen.summary.instances.passing as u64;

@@ -19,7 +19,7 @@ const VERSIONS_MAX: usize = 50;
 pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
     let view = screen.view();
     let key = screen.link.key.clone().unwrap_or_default();
-    let has_history = view.has_facts() && view.entries_of(&key).all(|entry| entry.kind == Kind::Register);
+    let has_history = view.entries_of(&key).all(|entry| entry.kind == Kind::Register);
     let api = if has_history { screen.admin_api().cloned() } else { None };
     let history =
         use_get::<KeyHistory>(api, format!("history/keys/{}", segment(&key)), screen.store_revision);

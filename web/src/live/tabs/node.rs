@@ -61,14 +61,9 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
         Some(Callback::from(move |done| api.send(method, &route, None, done)))
     };
     let member = format!("members/{}", segment(id.as_str()));
-    // A node before version 0.2.0 cannot forward the request.
-    let leave_route = if row.is_self {
-        Some("leave".to_owned())
-    } else {
-        screen.view().has_facts().then(|| format!("{member}/leave"))
-    };
+    let leave_route = if row.is_self { "leave".to_owned() } else { format!("{member}/leave") };
     let can_leave = row.address.is_some() && row.health.is_up();
-    let leave = if can_leave { leave_route.and_then(|route| request("POST", route)) } else { None };
+    let leave = if can_leave { request("POST", leave_route) } else { None };
     let can_forget = matches!(row.health, Health::Down | Health::Left) && !row.is_forgotten(&screen.view());
     let forget = if can_forget { request("DELETE", member) } else { None };
     html! {

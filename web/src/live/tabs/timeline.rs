@@ -186,9 +186,8 @@ fn use_changes(screen: &Screen) -> Changes {
     let route = format!("history/changes?limit={CHANGES_MAX}");
     let listed = use_get::<ChangeList>(screen.history_api(), route, screen.store_revision);
     let list = listed.as_deref().and_then(|list| list.as_ref().ok()).filter(|list| list.enabled);
-    // A node before version 0.4.0 cannot count its changes.
     let needs_counts = list.is_some_and(|list| list.next_before_us.is_some());
-    let api = if needs_counts && screen.view().supports_diagnosis() { screen.history_api() } else { None };
+    let api = if needs_counts { screen.history_api() } else { None };
     let counted = use_get::<ChangeCounts>(api, "history/minutes".to_owned(), screen.store_revision);
     match list {
         Some(list) => recorded_changes(list, counted.as_deref().and_then(|counts| counts.as_ref().ok())),

@@ -80,9 +80,6 @@ fn caption(screen: &Screen, kind: ViewKind) -> Html {
         (ViewKind::Propagation, Some(propagation)) => html! {
             <>{ "The route that the latest write to " }{ key_link(screen, &propagation.key) }{ format!(" took from {}.", propagation.write.writer.node) }</>
         },
-        (ViewKind::Propagation, None) if !view.has_facts() => {
-            "The connected node’s version does not record the route of a write.".into()
-        }
         (ViewKind::Propagation, None) => "Write a key to see the route that the write takes.".into(),
         (ViewKind::Matrix, _) => "Each row shows one node’s member list.".into(),
         (ViewKind::Zones, _) => "Nodes by zone, with the round-trip time from the connected node.".into(),

@@ -2,7 +2,6 @@
 //! from `/api/v1/trace`. Input size is bounded, and damaged records are counted and reported.
 //!
 //! The header line can have the fields `facts`, `missing` and `incidents`; see [`HeaderExtension`].
-//! Older versions ignore them.
 
 use crate::protocol::recording_summary::Incident;
 use rumormill_api::FactList;

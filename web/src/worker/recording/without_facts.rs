@@ -1,4 +1,4 @@
-//! Finds the writes in a recording that has no facts, such as one from version 0.1 or `rumormill sim run`.
+//! Finds the writes in a recording that has no facts, such as one from `rumormill sim run`, or a stored one of 0.1.
 //!
 //! A write request that is followed by a change of its key is a write. Receipts are known only in a complete
 //! recording of the simulator, and only if a change can have been caused by just one write.

@@ -37,7 +37,7 @@ pub fn focus<'a>(link: &'a Link, view: &View) -> Option<Focus<'a>> {
                 key: topic.map_or(link.key.as_deref(), |topic| topic.key()),
                 member: link.member.as_ref(),
                 shows_routes: topic.is_none_or(|topic| topic == Topic::Spread),
-                takes_samples: view.supports_samples(),
+                takes_samples: true,
             })
         }
         _ => None,

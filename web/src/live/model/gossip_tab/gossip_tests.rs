@@ -370,13 +370,11 @@ fn secret_is_not_drawn_and_a_lost_connection_leaves_nodes_unknown() {
     assert_eq!(looks(&visitor.scene()), [Look::Unknown; 5]);
 }
 
-/// Returns the view of `n00`, which has this version, in a cluster in which the last node has written a key.
-fn cluster(node_count: usize, version: &str) -> View {
+/// Returns the view of `n00` in a cluster in which the last node has written a key.
+fn cluster(node_count: usize) -> View {
     let others = (1..node_count).map(|index| member(&format!("n{index:02}"), Status::Alive));
-    let mut status = status("n00", 1);
-    status.version = version.to_owned();
     let mut view = View::default();
-    view.apply(snapshot(1, status, others.chain([own("n00")]).collect()), 0);
+    view.apply(snapshot(1, status("n00", 1), others.chain([own("n00")]).collect()), 0);
     view.events.add_facts(&[change(1, "k", ChangeCause::Write, &format!("n{:02}", node_count - 1), 1)]);
     view
 }
@@ -405,7 +403,7 @@ fn requests_for(view: &mut View, link: &Link) -> Vec<Outgoing> {
 
 #[test]
 fn large_cluster_is_queried_in_part_and_never_changed_or_guessed() {
-    let mut view = cluster(100, "0.7.0");
+    let mut view = cluster(100);
     let link = Link { tab: Tab::Gossip, member: Some(id("n70")), ..Link::default() };
     let mut queried = BTreeSet::new();
     for request in requests_for(&mut view, &link) {
@@ -424,24 +422,22 @@ fn large_cluster_is_queried_in_part_and_never_changed_or_guessed() {
 }
 
 #[test]
-fn only_the_gossip_tab_of_a_current_node_makes_members_trace() {
-    let cursors = |tab, version| {
-        let requests = requests_for(&mut cluster(3, version), &Link { tab, ..Link::default() });
+fn only_the_gossip_tab_makes_members_trace() {
+    let cursors = |tab| {
+        let requests = requests_for(&mut cluster(3), &Link { tab, ..Link::default() });
         assert!(requests.iter().any(|request| matches!(request, Outgoing::Arrival(_))));
         let to_cursor = |request| {
             if let Outgoing::Sample(sample) = request { Some(sample.after.is_some()) } else { None }
         };
         requests.into_iter().filter_map(to_cursor).collect::<BTreeSet<bool>>()
     };
-    assert_eq!(cursors(Tab::Gossip, "0.7.0"), [true].into());
-    assert_eq!(cursors(Tab::Gossip, "0.6.0"), [false].into());
-    assert_eq!(cursors(Tab::Gossip, "0.5.0"), [].into());
-    assert_eq!(cursors(Tab::Overview, "0.7.0"), [].into());
+    assert_eq!(cursors(Tab::Gossip), [true].into());
+    assert_eq!(cursors(Tab::Overview), [].into());
 }
 
 #[test]
 fn refused_key_is_left_out_of_later_samples() {
-    let mut view = cluster(3, "0.7.0");
+    let mut view = cluster(3);
     let requests =
         requests_for(&mut view, &Link { tab: Tab::Gossip, key: Some("other".into()), ..Link::default() });
     let to_key = |request| if let Outgoing::Sample(sample) = request { Some(sample.key) } else { None };
@@ -453,7 +449,7 @@ fn refused_key_is_left_out_of_later_samples() {
 
 #[test]
 fn route_through_unknown_or_contradictory_members_has_only_a_lower_bound() {
-    let mut view = cluster(100, "0.7.0");
+    let mut view = cluster(100);
     let demand =
         Demand { gossip: Some(Focus { shows_routes: true, ..Focus::default() }), ..Demand::default() };
     view.due_queries(demand, 0);
@@ -470,7 +466,7 @@ fn route_through_unknown_or_contradictory_members_has_only_a_lower_bound() {
 
 #[test]
 fn settings_reach_more_members_than_the_node_serves_concurrently() {
-    let mut view = cluster(100, "0.7.0");
+    let mut view = cluster(100);
     let members = view.members.keys().cloned().collect();
     let mut requests = view.queries.configure(members, json!({ "fanout": 2 }).as_object().unwrap(), 0);
     while !requests.is_empty() {

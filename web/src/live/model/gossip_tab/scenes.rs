@@ -30,7 +30,7 @@ pub fn gossip_scene(view: &View, rows: &[MemberRow], subject: Subject<'_>, momen
             route_scene::draw(&mut cast, route, matches!(subject, Subject::Key(_)));
             route_scene::narrate(&mut cast, route);
         }
-        (Subject::Key(key), None) if view.supports_samples() => value_scene::draw(&mut cast, key, None),
+        (Subject::Key(key), None) => value_scene::draw(&mut cast, key, None),
         (_, None) => narrate_idle(&mut cast),
     }
     cast.finish()
@@ -69,7 +69,6 @@ fn narrate_idle(cast: &mut Cast<'_>) {
     cast.scene.headline =
         if running == 1 { "One node".to_owned() } else { format!("{running} nodes are gossiping") };
     cast.scene.detail = match running {
-        _ if !cast.view.has_facts() => "The connected node’s version does not record the route of a write",
         1 => "The next write appears here",
         _ => "In each round, a node compares its data with a peer’s",
     }

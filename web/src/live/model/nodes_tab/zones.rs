@@ -89,7 +89,7 @@ mod tests {
                 node: Some(id("a")),
                 event: TraceEvent::Node(event),
             };
-            view.events.add_records(events.map(record).into(), true);
+            view.events.add_records(events.map(record).into());
         }
         let Zones { titles, of_nodes: zones, .. } = groups(&view, &rows(&view, 0));
         assert_eq!(titles, [["no zone, 1 node", ""], ["us, 2 nodes", "round trip 80.0 ms"]]);

@@ -88,9 +88,9 @@ impl Row {
         Some(Self { subject: key.to_string(), detail: received(from.as_ref()), write, ..row })
     }
 
-    /// Converts a trace record. If the node `has_facts`, they describe the key changes instead.
-    fn of_record(record: &TraceRecord, has_facts: bool) -> Option<Self> {
-        use Category::{Connections, Keys, Nodes, Services};
+    /// Converts a trace record. Key changes have no row, because facts describe them.
+    fn of_record(record: &TraceRecord) -> Option<Self> {
+        use Category::{Connections, Nodes, Services};
         use Severity::{Critical, Info, Warning};
         let own = record.node.as_ref();
         let row = |category, severity, event, node, detail: &str| Self {
@@ -126,10 +126,6 @@ impl Row {
                 };
                 Self { subject: name.to_string(), ..row(Services, Info, event, Some(node), untimed(reason)) }
             }
-            Event::Changed { key, from, .. } if !has_facts => Self {
-                subject: key.to_string(),
-                ..row(Keys, Info, "Key changed", None, &received(from.as_ref()))
-            },
             Event::LinkUp { peer, dialed: true } => {
                 row(Connections, Info, "Connection opened", Some(peer), "")
             }
@@ -175,10 +171,10 @@ pub struct EventLog {
 }
 
 impl EventLog {
-    /// Adds trace records. See `Row::of_record` for `has_facts`.
-    pub fn add_records(&mut self, records: Vec<TraceRecord>, has_facts: bool) {
+    /// Adds trace records.
+    pub fn add_records(&mut self, records: Vec<TraceRecord>) {
         for record in records {
-            if let Some(row) = Row::of_record(&record, has_facts) {
+            if let Some(row) = Row::of_record(&record) {
                 self.insert(row);
             } else if let TraceEvent::Node(Event::Sent { .. } | Event::Received { .. }) = record.event {
                 self.messages.drain(..self.messages.len().saturating_sub(MESSAGES_MAX - 1));
@@ -252,7 +248,7 @@ mod tests {
     #[test]
     fn writes_do_not_evict_other_events() {
         let mut log = EventLog::default();
-        log.add_records(vec![down(1)], true);
+        log.add_records(vec![down(1)]);
         let writes: Vec<_> =
             (2..5_000).map(|at| change(at, "k", ChangeCause::Write, "a", at as u32)).collect();
         log.add_facts(&writes);
@@ -266,21 +262,19 @@ mod tests {
     #[test]
     fn late_events_are_sorted_and_deduplicated() {
         let mut log = EventLog::default();
-        log.add_records(vec![down(20)], true);
-        log.add_records(vec![down(10), down(20)], true);
+        log.add_records(vec![down(20)]);
+        log.add_records(vec![down(10), down(20)]);
         assert_eq!(listed(&log), [(20, "Node down"), (10, "Node down")]);
     }
 
     #[test]
-    fn key_change_is_listed_once_with_its_cause_if_that_is_known() {
+    fn key_change_is_listed_once_with_its_cause() {
         let key = Key::new("k").expect("a valid key");
         let changed = vec![record(5, Event::Changed { key, kind: Kind::Register, from: None })];
-        let mut current = EventLog::default();
-        let mut released = EventLog::default();
-        current.add_records(changed.clone(), true);
-        current.add_facts(&[change(5, "k", ChangeCause::Expiry, "a", 0)]);
-        released.add_records(changed, false);
-        assert_eq!([listed(&current), listed(&released)], [[(5, "Key expired")], [(5, "Key changed")]]);
-        assert_eq!(current.latest_change(None), None, "an expiry is not a write");
+        let mut log = EventLog::default();
+        log.add_records(changed);
+        log.add_facts(&[change(5, "k", ChangeCause::Expiry, "a", 0)]);
+        assert_eq!(listed(&log), [(5, "Key expired")]);
+        assert_eq!(log.latest_change(None), None, "an expiry is not a write");
     }
 }

@@ -59,10 +59,8 @@ pub fn sampled_flashes(member: &NodeId, activity: &Activity, interval_ms: u64, n
         let spread = newest.take(FLOOD_FLASHES_MAX).enumerate();
         return spread.map(|(index, message)| flash(message, spacing_ms * index as f64)).collect();
     }
-    // A member of version 0.1.0 does not report its time.
-    let sampled_us = activity.at_us.max(activity.cursor.trace_us);
     let delayed = |message: &SentMessage| {
-        let age_ms = sampled_us.saturating_sub(message.at_us) as f64 / 1_000.0;
+        let age_ms = activity.at_us.saturating_sub(message.at_us) as f64 / 1_000.0;
         let request_ms = if is_response(message.kind) { TRAVEL_MS } else { 0.0 };
         flash(message, interval_ms as f64 + LATENCY_MS - age_ms + request_ms)
     };

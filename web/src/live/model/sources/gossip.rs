@@ -49,8 +49,6 @@ pub struct Surroundings<'a> {
     pub events: &'a EventLog,
     /// The time on the connected node's clock, in microseconds.
     pub clock_us: u64,
-    /// Whether the connected node's version reports the messages of its members.
-    pub has_activity: bool,
 }
 
 /// Identifies one of the routes that are measured.
@@ -77,7 +75,6 @@ pub struct GossipState {
     pub latest: Option<Measurement>,
     /// The routes of the demo's latest experiment, if that is a race.
     pub race: Vec<Measurement>,
-    has_activity: bool,
     flood_until_ms: u64,
     /// The messages in the samples that have arrived since the last call of [`GossipState::take_messages`].
     new_messages: Vec<Flash>,
@@ -106,7 +103,6 @@ impl GossipState {
             self.history = KeyHistory::default();
             self.readings.clear();
         }
-        self.has_activity = cluster.has_activity;
         let has_new_write = focus.shows_routes && self.follow_writes(cluster, focus, now_ms);
         let has_new_race = focus.shows_routes && self.follow_race(now_ms);
         let route = if focus.shows_routes { self.latest.as_ref() } else { None };
@@ -157,7 +153,7 @@ impl GossipState {
             member,
             key: if self.key_error.is_none() { self.key.clone() } else { None },
             subject: self.subject.clone(),
-            after: self.has_activity.then(|| cursor.unwrap_or_default()),
+            after: Some(cursor.unwrap_or_default()),
         }
     }
 

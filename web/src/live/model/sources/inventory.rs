@@ -83,7 +83,7 @@ impl Inventory {
         self.deployments.iter().flat_map(|deployment| &deployment.machines)
     }
 
-    /// Adds the incidents that have no record, as on an older node, so that the headline agrees with the tiles. They have no start.
+    /// Adds the incidents that have no record yet, so that the headline agrees with the tiles. They have no start.
     fn add_unrecorded_incidents(&mut self) {
         self.incidents.retain(|incident| incident.since_us.is_some());
         for found in self.deployments.iter().flat_map(visible_incidents) {
@@ -171,8 +171,7 @@ pub fn by_revision(deployment: &DeploymentView) -> Vec<Vec<&MachineView>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{drifted_inventory, own, snapshot, status};
-    use crate::live::model::state::View;
+    use crate::live::fixtures::drifted_inventory;
 
     fn loaded() -> Inventory {
         let mut inventory = Inventory::default();
@@ -246,17 +245,6 @@ mod tests {
             assert!(inventory.start_request(1, INTERVAL_MIN_MS + TIMEOUT_MS));
             assert!(inventory.error.is_some());
             assert_eq!(inventory.incidents.len(), 1);
-        }
-    }
-
-    #[test]
-    fn older_nodes_are_not_queried() {
-        for (version, expected) in [("0.1.1", false), ("0.2.0", false), ("0.3.0", false), ("0.4.0", true)] {
-            let mut status = status("a", 1);
-            status.version = version.to_owned();
-            let mut view = View::default();
-            view.apply(snapshot(1, status, vec![own("a")]), 0);
-            assert_eq!(view.supports_deployments(), expected, "{version}");
         }
     }
 }

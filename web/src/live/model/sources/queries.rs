@@ -74,8 +74,6 @@ pub struct Cluster<'a> {
     pub own: &'a NodeId,
     /// The members that can be expected to respond, including the connected node.
     pub members: Vec<&'a MemberView>,
-    /// Whether the connected node records facts.
-    pub has_facts: bool,
     /// Whether the dashboard still lists members that the connected node has purged.
     pub has_purged_members: bool,
     pub events: &'a EventLog,
@@ -113,7 +111,7 @@ pub struct Report {
     pub statuses: Map<NodeId, Status>,
     /// The peers to which the queried member has a connection.
     pub peers: Set<NodeId>,
-    /// `None` if the connected node is older than version 0.2.0.
+    /// `None` if the reply contains no status.
     pub details: Option<Details>,
     /// Time at which the response arrived, in milliseconds on the browser's clock.
     pub at_ms: u64,
@@ -174,7 +172,7 @@ pub struct Queries {
     /// Name of the member tag that the connected node uses to assign zones.
     pub zone_tag: Option<String>,
     pub incidents: IncidentLog,
-    /// The nodes that are in maintenance. Nodes before version 0.3.0 report none.
+    /// The nodes that are in maintenance.
     pub maintenance: Vec<NodeMaintenance>,
     pub lost_writes: LostWrites,
     pub rollouts: Rollouts,
@@ -208,7 +206,7 @@ impl Queries {
         let mut due = Vec::new();
         if let Some(after_us) = self.backfill_after_us.take() {
             due.push((Query::Events(after_us), 0));
-            due.extend(cluster.has_facts.then_some((Query::Facts(after_us), 0)));
+            due.push((Query::Facts(after_us), 0));
         }
         // The instance list can be large, and is always sent whole.
         let pause_ms = if self.are_instances_outdated { OUTDATED_MS } else { FAST_MS };
@@ -239,7 +237,7 @@ impl Queries {
             );
         }
         if let Some(focus) = demand.gossip {
-            due.extend(self.gossip_queries(focus, cluster.has_facts, now_ms));
+            due.extend(self.gossip_queries(focus, now_ms));
         }
         if demand.reports {
             due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
@@ -273,14 +271,14 @@ impl Queries {
     }
 
     /// Returns the queries of the stage, each with its polling interval in milliseconds.
-    fn gossip_queries(&self, focus: Focus<'_>, has_facts: bool, now_ms: u64) -> Vec<(Query, u64)> {
+    fn gossip_queries(&self, focus: Focus<'_>, now_ms: u64) -> Vec<(Query, u64)> {
         let members = &self.gossip.members;
         let interval_ms = self.gossip.interval_ms(now_ms);
         let mut queries = Vec::new();
         if focus.takes_samples {
             queries.extend(members.iter().map(|member| (Query::Sample(member.clone()), interval_ms)));
         }
-        for (slot, route) in self.gossip.routes().filter(|_| focus.shows_routes && has_facts) {
+        for (slot, route) in self.gossip.routes().filter(|_| focus.shows_routes) {
             // The routes of a race must not include arrivals under the next strategy.
             if route.has_ended && slot != RouteSlot::Latest {
                 continue;
@@ -366,8 +364,8 @@ impl Queries {
         members.iter().filter_map(|member| self.request(Query::Trace(member.clone()), own, now_ms)).collect()
     }
 
-    /// Applies the response to a query. See [`EventLog::add_records`] for `has_facts`.
-    pub fn on_reply(&mut self, id: u64, reply: Reply, events: &mut EventLog, has_facts: bool, now_ms: u64) {
+    /// Applies the response to a query.
+    pub fn on_reply(&mut self, id: u64, reply: Reply, events: &mut EventLog, now_ms: u64) {
         let Some(query) = self.pending.remove(&id) else { return };
         let value = match reply {
             Reply::Shown(value) => Ok(value),
@@ -381,7 +379,7 @@ impl Queries {
             }
             Query::Config => self.config = parse(value).ok(),
             Query::ZoneTag => self.zone_tag = parse(value).ok().or(self.zone_tag.take()),
-            Query::Events(_) => events.add_records(parse(value).unwrap_or_default(), has_facts),
+            Query::Events(_) => events.add_records(parse(value).unwrap_or_default()),
             Query::Facts(_) => events
                 .add_facts(&parse::<WithFacts>(value).map(|reply| reply.facts.records).unwrap_or_default()),
             Query::Received(writer) => {
@@ -503,7 +501,7 @@ struct MembersReply {
     status: Option<Details>,
 }
 
-/// The field that a `trace` message and the reply to [`PeerQuery::Recent`] have from version 0.2.0 on.
+/// The facts in a `trace` message, or in the reply to [`PeerQuery::Recent`].
 #[derive(Debug, Deserialize)]
 pub struct WithFacts {
     pub facts: FactList,

@@ -14,7 +14,7 @@ const BUCKETS_MAX: usize = 16;
 pub struct Reading {
     /// The latest sample, without its activity.
     pub sample: Sample,
-    /// `None` if the connected node's version does not report activity.
+    /// The position after the latest activity, or `None` if the sample had none.
     pub cursor: Option<Cursor>,
     /// The buckets of the latest samples, oldest first, with the times at which the stage shows them in milliseconds.
     buckets: VecDeque<(u64, Option<Bucket>)>,

@@ -151,8 +151,7 @@ pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{failed_rollouts, instance, member, own, snapshot, status};
-    use crate::live::model::state::View;
+    use crate::live::fixtures::{failed_rollouts, instance, member, own};
 
     #[test]
     fn empty_list_is_requested_again_only_after_a_write_or_a_reconnection() {
@@ -205,17 +204,6 @@ mod tests {
                 failure_summary(&rollout, members.iter(), &instances[..count]).contains(expected),
                 "{expected}"
             );
-        }
-    }
-
-    #[test]
-    fn released_nodes_have_no_rollouts() {
-        for (version, expected) in [("0.1.1", false), ("0.2.0", false), ("0.3.0", true), ("0.20.0", true)] {
-            let mut status = status("a", 1);
-            status.version = version.to_owned();
-            let mut view = View::default();
-            view.apply(snapshot(1, status, vec![own("a")]), 0);
-            assert_eq!(view.supports_rollouts(), expected, "{version}");
         }
     }
 }
