@@ -1,8 +1,20 @@
 //! Parses and formats routes. A route is a URL hash with a section and a section-specific query, such as `#/lab`
 //! or `#/live?node=ws://…`.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+
+/// The characters that are escaped in a query value. The punctuation of an address stays readable.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b':')
+    .remove(b'/')
+    .remove(b'[')
+    .remove(b']');
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Section {
@@ -114,29 +126,12 @@ pub fn partition<'a>(query: &'a str, names: &[&str]) -> (Vec<&'a str>, Vec<&'a s
 
 /// Percent-encodes a query value, leaving `:` and `/` readable.
 pub fn encode(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_.~:/[]".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    utf8_percent_encode(text, ESCAPED).collect()
 }
 
 /// Reverses [`encode`]. A `%` that does not start an escape is kept.
 pub fn decode(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while at < bytes.len() {
-        let escape = if bytes[at] == b'%' { bytes.get(at + 1..at + 3) } else { None };
-        let value = escape.and_then(|hex| u8::from_str_radix(std::str::from_utf8(hex).ok()?, 16).ok());
-        out.push(value.unwrap_or(bytes[at]));
-        at += if value.is_some() { 3 } else { 1 };
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]
@@ -161,6 +156,13 @@ mod tests {
                 let route = Route::to(section, query);
                 assert_eq!(Route::parse(&route.to_string()), Some(route));
             }
+        }
+    }
+
+    #[test]
+    fn percent_sign_without_two_hex_digits_is_kept() {
+        for text in ["%+5", "%-5", "% 5", "%5", "%zz", "100%"] {
+            assert_eq!(decode(text), text);
         }
     }
 
