@@ -40,12 +40,12 @@ mod tests {
     #[test]
     fn trace_file_has_header_and_does_not_change_hash() {
         let scenario = Scenario::default().with_name("short").with_until(Duration::from_secs(3));
-        let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("trace.jsonl");
         let with = run_traced(&scenario, Some(&path)).unwrap();
         let without = run_traced(&scenario, None).unwrap();
         assert_eq!(with.sim.trace_hash(), without.sim.trace_hash());
         let text = std::fs::read_to_string(&path).unwrap();
-        std::fs::remove_file(&path).unwrap();
         let (header, records) = text.split_once('\n').unwrap();
         let header: TraceHeader = serde_json::from_str(header).unwrap();
         assert!(header.known, "{header:?}");
