@@ -1,4 +1,4 @@
-//! A mock node for the `/observe` endpoint. Tests use it for message rates, versions and faults that a real
+//! A mock node for the `/observe` endpoint. Tests use it for message rates and faults that a real
 //! node cannot produce.
 
 use futures_util::{SinkExt, StreamExt};
@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
     task::JoinHandle,
     time::{MissedTickBehavior, interval},
@@ -117,8 +118,13 @@ impl Drop for MockNode {
     }
 }
 
-/// Serves one connection. Disconnects and plain HTTP requests are ignored.
+/// Serves one connection. Disconnects are ignored.
 async fn serve(stream: TcpStream, behaviour: Behaviour, updates_sent: Arc<AtomicU64>) {
+    let mut stream = BufReader::new(stream);
+    if stream.fill_buf().await.is_ok_and(|request| request.starts_with(b"GET /api/")) {
+        let _ = respond_with_empty_list(stream).await;
+        return;
+    }
     let choose = |_: &Upgrade, mut response: Response| {
         let protocol = HeaderValue::from_static(OBSERVE_SUBPROTOCOL);
         response.headers_mut().insert("sec-websocket-protocol", protocol);
@@ -129,8 +135,22 @@ async fn serve(stream: TcpStream, behaviour: Behaviour, updates_sent: Arc<Atomic
     }
 }
 
+/// Responds to a request for rollouts, deployments or the history, because the browser would log a failed request.
+async fn respond_with_empty_list(mut stream: BufReader<TcpStream>) -> std::io::Result<()> {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head).await? > 0 {}
+    let body = match head.split(['/', '?', ' ']).nth(4) {
+        Some("rollouts") => r#"{"rollouts": [], "omitted": 0}"#,
+        Some("deployments") => r#"{"deployments": []}"#,
+        _ => r#"{"enabled": false, "since_us": 0, "changes": [], "versions": []}"#,
+    };
+    let headers = "access-control-allow-origin: *\r\nconnection: close";
+    let response = format!("HTTP/1.1 200 OK\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    stream.write_all(response.as_bytes()).await
+}
+
 async fn send_updates(
-    mut socket: WebSocketStream<TcpStream>,
+    mut socket: WebSocketStream<BufReader<TcpStream>>,
     behaviour: Behaviour,
     updates_sent: Arc<AtomicU64>,
 ) -> Result<(), tokio_tungstenite::tungstenite::Error> {
@@ -197,7 +217,7 @@ fn figures(behaviour: &Behaviour, count: u64) -> StatusView {
     view.incarnation = Incarnation(1);
     view.status = Status::Alive;
     view.address = Some("ws://127.0.0.1:1/gossip".to_owned());
-    view.version = "0.1.0".to_owned();
+    view.version = env!("CARGO_PKG_VERSION").to_owned();
     view.pid = 1;
     view.uptime_ms = 1_000;
     view.at_us = 1;
