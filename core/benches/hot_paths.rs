@@ -135,7 +135,7 @@ fn engine() -> (Engine<Store>, LinkId) {
             version: wire::VERSION,
             cluster: "bench".to_owned(),
             oldest: wire::VERSION_OLDEST,
-            features: 0,
+            features: wire::REQUIRED_FEATURES,
             node: id(node),
             incarnation: Incarnation(1),
             generation: Generation(1),

@@ -48,9 +48,6 @@ pub(crate) struct Broadcast<S: State> {
     zones: Zones,
     /// Recently forwarded updates, oldest first. They are sent again if a forwarder becomes unreachable.
     recently_forwarded: VecDeque<ForwardedUpdate<S>>,
-    /// Until this time the hybrid strategy uses the tree, because some member does not support range
-    /// broadcast.
-    tree_fallback_until: Option<Instant>,
 }
 
 /// A range of the ring to which a peer must forward a broadcast.
@@ -74,9 +71,6 @@ struct ForwardedUpdate<S: State> {
 /// link.
 const RESEND_WINDOW: Duration = Duration::from_secs(1);
 
-/// How long the tree fallback lasts after the last link to a node that does not support range broadcast.
-const TREE_FOR: Duration = Duration::from_secs(60);
-
 impl<S: State> Broadcast<S> {
     pub(crate) fn new(config: &EngineConfig, now: Instant) -> Self {
         Self {
@@ -86,7 +80,6 @@ impl<S: State> Broadcast<S> {
             may_miss_members_until: Instant::ZERO,
             zones: Zones::new(&config.zone_tag),
             recently_forwarded: VecDeque::new(),
-            tree_fallback_until: None,
         }
     }
 
@@ -248,25 +241,5 @@ impl<S: State> Broadcast<S> {
             }
         }
         taken
-    }
-
-    /// Extends the tree fallback after a peer has reported that it lasts for another `seconds` seconds.
-    pub(crate) fn extend_tree_fallback(&mut self, seconds: u8, now: Instant) {
-        if seconds > 0 {
-            let until = now + Duration::from_secs(u64::from(seconds)).min(TREE_FOR);
-            self.tree_fallback_until = self.tree_fallback_until.max(Some(until));
-        }
-    }
-
-    /// Restarts the tree fallback, because a linked peer does not support range broadcast.
-    pub(crate) fn restart_tree_fallback(&mut self, now: Instant) {
-        self.tree_fallback_until = Some(now + TREE_FOR);
-    }
-
-    /// Returns the remaining duration of the tree fallback, in seconds.
-    pub(crate) fn tree_fallback_seconds_left(&self, now: Instant) -> u8 {
-        let left = self.tree_fallback_until.map_or(Duration::ZERO, |until| until.since(now));
-        // Round down. Otherwise nodes that report this value to each other would extend it forever.
-        (left.as_micros() / 1_000_000) as u8
     }
 }

@@ -43,22 +43,8 @@ pub(crate) type Targets = Vec<(NodeId, Option<NodeId>)>;
 pub(crate) trait Peers {
     /// Returns the connected peers, sorted by name.
     fn all(&self) -> Vec<NodeId>;
-    /// Returns the connected peers that do not support range broadcast.
-    fn without_range_support(&self) -> Vec<NodeId>;
     /// Returns `true` if the peer is connected.
     fn contains(&self, id: &NodeId) -> bool;
-    /// Returns `true` if the peer is connected and supports range broadcast.
-    fn supports_ranges(&self, id: &NodeId) -> bool;
-}
-
-/// The paths that broadcasts currently take. The hybrid strategy uses `Ranges`, or `Tree` while a member does
-/// not support ranges.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Topology {
-    None,
-    Tree,
-    Ranges,
-    Plumtree,
 }
 
 /// A read-only view of a node that selects its broadcast targets and neighbours.
@@ -73,33 +59,22 @@ pub(crate) struct Router<'a, S: State> {
 }
 
 impl<S: State> Router<'_, S> {
-    fn topology(&self) -> Topology {
-        match self.config.tuning.strategy {
-            Strategy::Random => Topology::None,
-            Strategy::Hybrid if self.broadcast.tree_fallback_seconds_left(self.now) == 0 => Topology::Ranges,
-            Strategy::Tree | Strategy::Hybrid => Topology::Tree,
-            Strategy::Plumtree => Topology::Plumtree,
-        }
+    fn strategy(&self) -> Strategy {
+        self.config.tuning.strategy
     }
 
     /// Returns `true` if each member receives a write over a single path, so that lost rumors must be detected
     /// and compensated for.
     pub(crate) fn delivers_over_single_path(&self) -> bool {
-        self.topology() == Topology::Ranges
-    }
-
-    /// Returns `true` if a connected member does not support range broadcast.
-    pub(crate) fn has_peer_without_range_support(&self) -> bool {
-        let is_on_ring = |id: &NodeId| self.members.member(id).is_some_and(Member::is_in_tree);
-        self.peers.without_range_support().iter().any(is_on_ring)
+        self.strategy() == Strategy::Hybrid
     }
 
     /// Returns the members to which this node keeps a link open because it broadcasts to them.
     pub(crate) fn neighbours(&self) -> Vec<NodeId> {
-        match self.topology() {
-            Topology::None => Vec::new(),
-            Topology::Tree => self.tree_targets(None),
-            Topology::Ranges => {
+        match self.strategy() {
+            Strategy::Random => Vec::new(),
+            Strategy::Tree => self.tree_targets(None),
+            Strategy::Hybrid => {
                 let mut neighbours = self.attached_clients_or_own_relay(None);
                 let own = &self.config.id;
                 neighbours.extend(ranges::fingers_to_keep(
@@ -113,7 +88,7 @@ impl<S: State> Router<'_, S> {
                     .extend(self.unsuspected_successor(own).filter(|id| !neighbours.contains(id)).cloned());
                 neighbours
             }
-            Topology::Plumtree => self.broadcast.plumtree.neighbours(),
+            Strategy::Plumtree => self.broadcast.plumtree.neighbours(),
         }
     }
 
@@ -121,7 +96,7 @@ impl<S: State> Router<'_, S> {
     /// mutual finger link dials.
     pub(crate) fn neighbours_to_dial(&self) -> Vec<NodeId> {
         let mut wanted = self.neighbours();
-        if self.topology() == Topology::Ranges
+        if self.strategy() == Strategy::Hybrid
             && !self.broadcast.throttle.is_member_list_stable(self.throttle_inputs(), self.now)
         {
             let ring = self.ring();
@@ -147,28 +122,28 @@ impl<S: State> Router<'_, S> {
         if self.is_client() || members.member(id).is_some_and(Member::is_client) {
             return members.is_active(id);
         }
-        match self.topology() {
-            Topology::None => false,
-            Topology::Tree => {
+        match self.strategy() {
+            Strategy::Random => false,
+            Strategy::Tree => {
                 members.tree_position(own).zip(members.tree_position(id)).is_some_and(|(a, b)| {
                     let tree = Tree::from(self.config.tuning);
                     let count = members.tree_count();
                     tree.targets(a, count).contains(&b) || tree.targets(b, count).contains(&a)
                 })
             }
-            Topology::Ranges => {
+            Strategy::Hybrid => {
                 neighbours.contains(id)
                     || self.unsuspected_successor(id) == Some(own)
                     || ranges::is_finger_to_keep(id, own, self.ring(), &self.finger_offsets())
                     || self.broadcast.zones.gateways(id, members, |_| false).contains(own)
             }
-            Topology::Plumtree => self.broadcast.plumtree.is_neighbour(id),
+            Strategy::Plumtree => self.broadcast.plumtree.is_neighbour(id),
         }
     }
 
     /// Returns the members that must receive an important update, whether or not they are connected.
     pub(crate) fn nearest_neighbours(&self) -> Vec<NodeId> {
-        if self.topology() != Topology::Ranges {
+        if self.strategy() != Strategy::Hybrid {
             return self.tree_targets(None);
         }
         let mut nearest = self.neighbours();
@@ -180,11 +155,11 @@ impl<S: State> Router<'_, S> {
     /// Returns the recipients of a write that was received from `from` with the range end `until`. Both are
     /// `None` for a local write.
     pub(crate) fn write_targets(&self, until: Option<&NodeId>, from: Option<&NodeId>) -> Targets {
-        match self.topology() {
-            Topology::None => Vec::new(),
-            Topology::Tree if until.is_none() => targets_without_ranges(self.tree_targets(from)),
-            Topology::Tree | Topology::Ranges => self.range_targets(until, from, &[], u32::MAX),
-            Topology::Plumtree => targets_without_ranges(
+        match self.strategy() {
+            Strategy::Random => Vec::new(),
+            Strategy::Tree if until.is_none() => targets_without_ranges(self.tree_targets(from)),
+            Strategy::Tree | Strategy::Hybrid => self.range_targets(until, from, &[], u32::MAX),
+            Strategy::Plumtree => targets_without_ranges(
                 [self.attached_clients_or_own_relay(from), self.broadcast.plumtree.eager_neighbours(from)]
                     .concat(),
             ),
@@ -200,12 +175,12 @@ impl<S: State> Router<'_, S> {
         from: Option<&NodeId>,
         is_bulk: bool,
     ) -> Targets {
-        match self.topology() {
+        match self.strategy() {
             _ if self.is_outbound_only(&self.config.id) => {
                 targets_without_ranges(self.attached_clients_or_own_relay(from))
             }
-            Topology::None => Vec::new(),
-            Topology::Tree | Topology::Plumtree if until.is_none() => {
+            Strategy::Random => Vec::new(),
+            Strategy::Tree | Strategy::Plumtree if until.is_none() => {
                 let mut targets = [self.attached_clients_or_own_relay(from), self.neighbours()].concat();
                 // Include the previous children: they are connected, while the new children may not be yet.
                 let before = self.broadcast.throttle.tree_children_at_last_dial().iter();
@@ -231,7 +206,7 @@ impl<S: State> Router<'_, S> {
     pub(crate) fn announcement_targets(&self) -> Set<NodeId> {
         let targets = if self.now < self.broadcast.may_miss_members_until {
             self.active_peers()
-        } else if self.topology() != Topology::Ranges {
+        } else if self.strategy() != Strategy::Hybrid {
             self.neighbours()
         } else if self.broadcast.recent_writes.has_recent_rumor_loss(self.now) {
             let distances = self.downsampled_finger_offsets(ANNOUNCED_TO);
@@ -339,8 +314,8 @@ impl<S: State> Router<'_, S> {
         if next.any(|id| self.peers.contains(id)) {
             return None;
         }
-        let can_forward = |id: &NodeId| self.peers.supports_ranges(id) && !self.is_suspect(id);
-        self.active_peers().into_iter().find(|id| can_forward(id) && ring.position(id).is_some())
+
+        self.active_peers().into_iter().find(|id| !self.is_suspect(id) && ring.position(id).is_some())
     }
 
     /// Splits the ring range between `after` and `until` into subranges, and returns their recipients.
@@ -354,7 +329,7 @@ impl<S: State> Router<'_, S> {
         let role = |id: &NodeId| match self.members.status(id) {
             _ if Some(id) == from || *id == self.config.id => Role::Informed,
             Some(Status::Suspect) | None => Role::Receives,
-            _ if about.contains(id) || !self.peers.supports_ranges(id) => Role::Receives,
+            _ if about.contains(id) || !self.peers.contains(id) => Role::Receives,
             _ => Role::Forwards,
         };
         let ring = self.broadcast.zones.ring(after, self.members);

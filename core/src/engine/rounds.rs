@@ -42,9 +42,6 @@ impl<S: State> Engine<S> {
     fn maintain_replication(&mut self, now: Instant) {
         self.repairs.end_if_timed_out(now);
         self.broadcast.on_round(&self.config.id, self.membership.list(), self.stats.rounds, now);
-        if self.router().has_peer_without_range_support() {
-            self.broadcast.restart_tree_fallback(now);
-        }
         self.report_rumor_loss(now);
         self.request_late_receipts(now);
         self.stall_detector.review(&self.state, self.config.tuning.interval_us, now);

@@ -222,9 +222,6 @@ impl<S: State> Engine<S> {
 
     /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<OutgoingMessage<S>> {
-        let is_brief = self.links.supports(id, wire::LEAVES_OUT);
-        let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
-            if is_brief { S::brief_digest } else { S::digest };
         let has_notes = self.state.uses_notes()
             && self.links.supports(id, wire::NOTES)
             && !self.links.is_browser_client(id);
@@ -272,11 +269,11 @@ impl<S: State> Engine<S> {
                     self.repairs.on_peer_lost(id);
                     return None;
                 }
-                let digest = summary(&mut self.state, None);
+                let digest = self.state.brief_digest(None);
                 return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
             }
             if core::mem::take(&mut outbox.is_expiry_query_pending) {
-                let digest = self.state.expiry_query(id, is_brief, now)?;
+                let digest = self.state.expiry_query(id, now)?;
                 return Some(OutgoingMessage::new(
                     Message::Digest { digest, mode: Mode::Push },
                     Cause::Missed,
@@ -285,7 +282,7 @@ impl<S: State> Engine<S> {
         }
         if let Some(PendingDelta { peer_digest, push, pull }) = outbox.delta.take() {
             if !push {
-                let digest = summary(&mut self.state, Some(&peer_digest));
+                let digest = self.state.brief_digest(Some(&peer_digest));
                 return Some(OutgoingMessage::new(
                     Message::Digest { digest, mode: Mode::PushPull },
                     Cause::Answer,
@@ -298,7 +295,7 @@ impl<S: State> Engine<S> {
                 _ => None,
             };
             let digest = if pull || part.is_none() {
-                Some(Record(summary(&mut self.state, Some(&peer_digest))))
+                Some(Record(self.state.brief_digest(Some(&peer_digest))))
             } else {
                 None
             };
@@ -372,13 +369,7 @@ impl<S: State> Engine<S> {
             awaits_receipt,
         } = next;
         let instances = instances.map(Record);
-        let mut extensions = Extensions {
-            forwarding_range_end,
-            instances,
-            delta_notes,
-            tree_fallback_seconds: self.broadcast.tree_fallback_seconds_left(self.now),
-            ..extra
-        };
+        let mut extensions = Extensions { forwarding_range_end, instances, delta_notes, ..extra };
         if requests_ack {
             self.attach_ack_request(to, &mut extensions);
         }
@@ -441,7 +432,7 @@ impl<S: State> Engine<S> {
             return self.withhold_message(to, kind, reason);
         }
         self.hub.on_frame(kind, frame.len(), self.now);
-        if state.has_receipts() {
+        if state.is_established() {
             if state.flow.on_send(kind, frame.len() as u64) {
                 extensions.requests_receipt = true;
                 frame = encode(&extensions);

@@ -23,7 +23,7 @@ impl<S: State> Engine<S> {
     /// Returns the members that have an established link.
     #[doc(hidden)]
     pub fn linked_members(&self) -> impl Iterator<Item = &Member> {
-        self.links.peers_with_features().filter_map(|(peer, _)| self.members().member(peer))
+        self.links.iter_peers().filter_map(|peer| self.members().member(peer))
     }
 
     pub(crate) fn is_linked_to(&self, peer: &NodeId) -> bool {

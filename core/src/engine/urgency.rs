@@ -50,7 +50,7 @@ impl<S: State> Engine<S> {
         if class.is_urgent {
             link.mark_last_frame_urgent();
         }
-        if class.expects_response && link.has_receipts() {
+        if class.expects_response && link.is_established() {
             link.health.on_request(self.now);
         }
     }

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 /// Time after which a leaving member, or a light client that is down, is marked as left. Much longer
 /// than a handoff normally takes.
-pub(crate) const LEAVING_MAX: Duration = Duration::from_secs(10);
+const LEAVING_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum number of purged members whose incarnation is kept.
 const PURGED_MAX: usize = 4_096;

@@ -40,7 +40,7 @@ pub(crate) type Instances = Map<String, Arc<Instance>>;
 
 /// Returns `true` if metadata with this version summarises a list.
 ///
-/// The mark is part of the version because 0.1 nodes drop unknown fields when they relay a record.
+/// The mark is part of the version, and not a field of its own, because 0.7.0 derives member records by this rule.
 pub(crate) fn version_has_instance_list(version: u64) -> bool {
     version >= MARKED_MIN && version.is_multiple_of(MARKED_STEP)
 }
@@ -141,8 +141,7 @@ pub(crate) struct InstancePatch {
     /// The member's tags, if they have changed.
     #[serde(rename = "tags", default)]
     changed_member_tags: Option<MemberTags>,
-    /// The results of the checks that apply to the whole member. Every patch has all of them, so that none stays
-    /// outdated after version 0.2.0 has relayed a patch without this field.
+    /// The results of the checks that apply to the whole member. Every patch has all of them.
     #[serde(default, serialize_with = "record::list::serialize", deserialize_with = "check::read_results")]
     pub(crate) node_checks: Vec<CheckResult>,
 }

@@ -28,7 +28,7 @@ pub(crate) use absent::{DIAL_INTERVAL, DIAL_PERIOD};
 pub use check::CheckResult;
 pub(crate) use data::Membership;
 pub(crate) use death_reports::DeathReportVerdict;
-pub(crate) use inactive::{InactiveAction, LEAVING_MAX};
+pub(crate) use inactive::InactiveAction;
 pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
 pub use member::{Member, OUTBOUND_ONLY_TAG, Status};

@@ -320,8 +320,8 @@ pub trait State: Sized {
         Vec::new()
     }
 
-    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine calls it
-    /// only for peers that support such digests.
+    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine sends these
+    /// digests.
     #[doc(hidden)]
     fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
         self.digest(theirs)
@@ -477,8 +477,8 @@ pub trait State: Sized {
 
     /// Returns a digest to which `peer` responds with its expiry times, if a query is due.
     #[doc(hidden)]
-    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<Self::Digest> {
-        let _ = (peer, is_brief, now);
+    fn expiry_query(&mut self, peer: &NodeId, now: Instant) -> Option<Self::Digest> {
+        let _ = (peer, now);
         None
     }
 
@@ -488,10 +488,9 @@ pub trait State: Sized {
         &mut self,
         peer: &NodeId,
         delta: &Self::Delta,
-        reports_confidence: bool,
         now: Instant,
     ) -> Result<Option<Vec<Change>>, InvalidDelta> {
-        let _ = (peer, delta, reports_confidence, now);
+        let _ = (peer, delta, now);
         Ok(None)
     }
 

@@ -1,6 +1,6 @@
 //! Expiry queries, which compare estimated expiry times (see `estimates`) with the copies of peers.
 //!
-//! A query is a sync request that omits some estimated writes from the causal context. A peer of any release
+//! A query is a sync request that omits some estimated writes from the causal context. The peer
 //! responds with its copies of them. The response is not merged: a copy only replaces an estimate of lower
 //! [`Confidence`]. After a restart of all nodes, the estimates can have the same confidence and still disagree. A value
 //! then replaces a tombstone, because a late expiry does less harm than a loss.
@@ -15,7 +15,7 @@ use super::repair::group_by_writer;
 use super::repair_items::SeenFromWriter;
 use super::runs::SequenceSet;
 use super::sync_request::NAMED_FOR;
-use super::write::{Confidence, Content, Dot, WireWrite, Write};
+use super::write::{Confidence, Content, Dot, WireWrite};
 use super::{DOUBTED_MAX, Store};
 use crate::id::NodeId;
 use crate::ordered::Map;
@@ -60,8 +60,6 @@ struct Query {
 /// The properties of a response that decide how far its copies can be trusted.
 #[derive(Clone, Copy)]
 struct Source {
-    /// Whether the peer reports the confidence of its copies. Releases before 0.4.0 do not.
-    reports_confidence: bool,
     /// Whether the peer may be deferring the expiry of values, because it has just started.
     may_defer_expiry: bool,
     round_trip: Duration,
@@ -75,12 +73,7 @@ impl Store {
     }
 
     /// Creates the next query for `peer`, if one is due.
-    pub(super) fn create_query(
-        &mut self,
-        peer: &NodeId,
-        is_brief: bool,
-        now: Instant,
-    ) -> Option<SyncRequest> {
+    pub(super) fn create_query(&mut self, peer: &NodeId, now: Instant) -> Option<SyncRequest> {
         if !self.is_query_due(peer, now) {
             return None;
         }
@@ -92,7 +85,7 @@ impl Store {
         }
         let writes = self.estimates.after(queries.cursor.as_ref()).take(WRITES_MAX).cloned().collect();
         let query = Query { number: self.sent_requests.reserve_number(), sent_at: now, writes };
-        let request = self.encode_query(&query, is_brief);
+        let request = self.encode_query(&query);
         queries.pause = (queries.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
         queries.next_at = now + queries.pause * (self.expiry_queries.len() as u64 + 1);
         queries.outstanding = Some(query);
@@ -100,7 +93,7 @@ impl Store {
         Some(request)
     }
 
-    fn encode_query(&self, query: &Query, is_brief: bool) -> SyncRequest {
+    fn encode_query(&self, query: &Query) -> SyncRequest {
         let start = query.writes[0].0.as_str();
         let dots = query.writes.iter().map(|(_, dot)| *dot).collect();
         let queried: Map<u32, SequenceSet> = group_by_writer(dots).into_iter().collect();
@@ -108,7 +101,7 @@ impl Store {
         let mut unlisted_hash = 0;
         for (id, known) in self.context.iter() {
             let is_idle = self.now.since(known.seen_updated_at) >= NAMED_FOR;
-            if is_brief && is_idle && !queried.contains_key(&id) {
+            if is_idle && !queried.contains_key(&id) {
                 unlisted_hash ^= known.hash();
                 continue;
             }
@@ -126,7 +119,7 @@ impl Store {
             unlisted_writer_hashes: Vec::from([unlisted_hash]),
             values_hash: self.permanent_values_hash.0,
             restores_lost_values: false,
-            may_omit_writers: is_brief,
+            may_omit_writers: true,
         }
     }
 
@@ -135,18 +128,14 @@ impl Store {
         &mut self,
         peer: &NodeId,
         delta: &Delta,
-        reports_confidence: bool,
         now: Instant,
     ) -> Result<Option<Vec<Change>>, InvalidDelta> {
         let Some(batch) = &delta.repair_batch else { return Ok(None) };
         let Some(mut query) = self.take_query(peer, batch) else { return Ok(None) };
         delta.check()?;
         self.advance_time(now);
-        let source = Source {
-            reports_confidence,
-            may_defer_expiry: batch.has_unconfirmed_expiries,
-            round_trip: now.since(query.sent_at),
-        };
+        let source =
+            Source { may_defer_expiry: batch.has_unconfirmed_expiries, round_trip: now.since(query.sent_at) };
         let first = query.writes[0].clone();
         if let Some(end) = &batch.end_key {
             query.writes.retain(|(entry_key, _)| entry_key.as_str() < &**end);
@@ -245,9 +234,6 @@ impl Store {
         if !copy.confidence.exceeds(confidence) && !wins_tie {
             return false;
         }
-        if !source.reports_confidence && !self.is_independent_copy(&ours, &copy, source) {
-            return false;
-        }
         if copy.content.is_delete() {
             if self.estimates.is_protected(entry_key) && !ours.content.is_delete() {
                 return false;
@@ -266,13 +252,5 @@ impl Store {
             self.correct_expiry(entry_key, copy.dot, ttl, copy.confidence);
         }
         true
-    }
-
-    /// Returns `true` if the copy of a peer that reports no confidence clearly outlives this store's. Any other copy
-    /// may only repeat this store's estimate, or may have been lost to the peer's own clock.
-    fn is_independent_copy(&self, ours: &Write, copy: &WireWrite, source: Source) -> bool {
-        let our_ttl = ours.to_wire(self.now).remaining_ttl.unwrap_or_default();
-        let threshold = our_ttl + source.round_trip + TRANSIT_MAX;
-        !source.may_defer_expiry && copy.remaining_ttl.is_some_and(|ttl| ttl > threshold)
     }
 }

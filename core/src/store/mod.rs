@@ -609,18 +609,17 @@ impl State for Store {
         self.is_query_due(peer, now)
     }
 
-    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<SyncRequest> {
-        self.create_query(peer, is_brief, now)
+    fn expiry_query(&mut self, peer: &NodeId, now: Instant) -> Option<SyncRequest> {
+        self.create_query(peer, now)
     }
 
     fn on_expiry_response(
         &mut self,
         peer: &NodeId,
         delta: &Delta,
-        reports_confidence: bool,
         now: Instant,
     ) -> Result<Option<Vec<Change>>, InvalidDelta> {
-        self.apply_query_response(peer, delta, reports_confidence, now)
+        self.apply_query_response(peer, delta, now)
     }
 
     fn on_changed(&mut self, from: Option<&NodeId>) {

@@ -430,7 +430,7 @@ impl Store {
                 let confidence = match sent.confidence {
                     // A browser client has no disk.
                     _ if only.is_some() => Confidence::Measured,
-                    // Releases before 0.4.0 mark only the whole batch.
+                    // The sender may be deferring the expiry of this value.
                     Confidence::Measured if page.has_unconfirmed_expiries && sent.remaining_ttl.is_some() => {
                         Confidence::Estimated
                     }

@@ -166,7 +166,7 @@ impl Store {
     }
 
     /// Creates a sync request like `create_sync_request`. If `may_omit_writers` is set, idle writers are
-    /// covered only by hashes instead of being listed. Set it only if the peer supports such brief requests.
+    /// covered only by hashes instead of being listed.
     pub(super) fn create_sync_request_with(
         &mut self,
         peer: Option<&SyncRequest>,

@@ -154,9 +154,6 @@ pub(crate) struct FirstSync {
     /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
     had_data_after_comparison: bool,
     source_peers: Vec<NodeId>,
-    /// Set if a peer runs a release that does not report which members have instances. The node then allows
-    /// [`ALONE_MIN`] for the member records to arrive.
-    pub(crate) has_legacy_peer: bool,
 }
 
 impl FirstSync {
@@ -183,7 +180,6 @@ impl FirstSync {
             has_synced_source: false,
             had_data_after_comparison: false,
             source_peers: Vec::new(),
-            has_legacy_peer: false,
         }
     }
 
@@ -413,8 +409,7 @@ impl FirstSync {
             Some(_)
                 if self.has_synced_source
                     && self.has_compared_with_peer()
-                    && facts.seen_write_count > self.own_write_count
-                    && !self.has_legacy_peer =>
+                    && facts.seen_write_count > self.own_write_count =>
             {
                 return (Synced, None);
             }

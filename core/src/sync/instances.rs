@@ -179,7 +179,6 @@ impl InstanceLists {
     pub(crate) fn first_sync_targets_for(
         &self,
         peer: &NodeId,
-        supports_outbound_only: bool,
         members: &Members,
     ) -> Vec<InstanceListVersion> {
         let offers = |member: &&Member| publishes_instance_list(member) || !member.services().is_empty();
@@ -187,8 +186,7 @@ impl InstanceLists {
             return Vec::new();
         }
         let known = members.iter().filter(|member| member.status.is_active()).filter(offers);
-        let known = known
-            .filter(|member| !member.is_client() || (supports_outbound_only && member.is_outbound_only()));
+        let known = known.filter(|member| !member.is_light_client());
         let known = known.map(|member| (&member.id, (member.generation, member.metadata.version)));
         let awaited = self.first_sync_target_versions.iter().map(|(node, target)| (node, *target));
         let all = known.chain(awaited).filter(|(node, _)| *node != peer).take(MEMBERS_MAX);
@@ -234,7 +232,7 @@ impl InstanceLists {
             }
             member.status.is_active() && (member.generation, reached) < (*generation, *version)
         };
-        // 0.1 nodes send no targets, but they relay the records that reveal a list.
+        // A record can reveal a list that no target has named.
         let has_no_list = |id: &NodeId| {
             members.member(id).is_some_and(|member| member.status.is_active() && self.get(member).is_none())
         };

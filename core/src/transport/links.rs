@@ -120,13 +120,9 @@ impl Link {
         }
     }
 
-    /// Returns `true` if the peer responds to requests for receipts.
-    pub(crate) fn has_receipts(&self) -> bool {
-        self.peer_feature_bits & wire::RECEIPTS != 0
-    }
-
-    pub(crate) fn accepts_digest_patches(&self) -> bool {
-        self.peer_feature_bits & wire::DIGEST_PATCHES != 0
+    /// Returns `true` if the handshake is complete.
+    pub(crate) fn is_established(&self) -> bool {
+        self.peer().is_some()
     }
 
     /// Returns `true` if so many frames are unwritten that the peer is evidently not reading.
@@ -272,9 +268,9 @@ impl Links {
         self.by_peer.keys().cloned().collect()
     }
 
-    /// Returns the peers that have an established link, sorted by name, each with its feature bits.
-    pub(crate) fn peers_with_features(&self) -> impl Iterator<Item = (&NodeId, u64)> {
-        self.by_peer.iter().map(|(peer, links)| (peer, links.feature_bits))
+    /// Returns the peers that have an established link, sorted by name.
+    pub(crate) fn iter_peers(&self) -> impl Iterator<Item = &NodeId> {
+        self.by_peer.keys()
     }
 
     /// Returns the established links to a peer, with the preferred link first.
@@ -483,7 +479,7 @@ impl Links {
         self.table.get_mut(&id).is_some_and(|link| core::mem::replace(&mut link.is_first_contact, value))
     }
 
-    /// Returns `true` if the peer announced all of these features on the preferred link.
+    /// Returns `true` if the peer is connected, and announced these optional features on the preferred link.
     pub(crate) fn supports(&self, peer: &NodeId, features: u64) -> bool {
         self.by_peer.get(peer).is_some_and(|links| links.feature_bits & features == features)
     }

@@ -28,22 +28,13 @@ pub const VERSION: u16 = 3;
 /// The oldest protocol version that this build supports.
 pub const VERSION_OLDEST: u16 = 3;
 
-/// Feature bit in a [`Hello`]: the sender understands digests that omit the writer IDs that have no recent
-/// writes.
-pub const LEAVES_OUT: u64 = 1;
+/// The feature bits that every [`Hello`] must have. They are always sent, because 0.7.0 uses these features only with a
+/// peer that announces them. `docs/internals/protocol.md` lists the meaning of each bit.
+#[doc(hidden)]
+pub const REQUIRED_FEATURES: u64 = 1 | 4 | 32 | 64 | 512 | 1_024 | 2_048 | 8_192 | 16_384 | 65_536;
 
 /// Feature bit in a [`Hello`]: the sender is joining and no peer has admitted it yet.
-pub const JOINS: u64 = 2;
-
-/// Feature bit in a [`Hello`]: the sender supports range-based broadcast.
-pub const RANGES: u64 = 4;
-
-/// Feature bit in a [`Hello`]: the sender understands [`ClusterOrigin`] and [`ClusterMergeReport`]. This is
-/// bit 5, because [`SyncFlag`] occupies bits 3 and 4.
-pub(crate) const ORIGINS: u64 = 32;
-
-/// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_request`.
-pub(crate) const ACKS: u64 = 64;
+pub(crate) const JOINS: u64 = 2;
 
 /// Feature bit in a [`Hello`]: the sender understands [`InstanceSync`]. A node sets it only if it knows an
 /// instance list, because the bit makes the handshake longer. [`InstanceSync::queries_list_support`] covers
@@ -53,30 +44,11 @@ pub(crate) const INSTANCES: u64 = 128;
 /// Feature bit in a [`Hello`]: the sender uses `Extensions::delta_notes`.
 pub(crate) const NOTES: u64 = 256;
 
-/// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_dependencies`.
-pub(crate) const DEPENDENCIES: u64 = 512;
-
-/// Feature bit in a [`Hello`]: the sender sets `Extensions::down_members_hash`, and understands
-/// [`DownRecords`].
-pub(crate) const DOWN_RECORDS: u64 = 1_024;
-
-/// Feature bit in a [`Hello`]: the sender supports outbound-only members, and replicates their instance lists.
-pub(crate) const HUB: u64 = 2_048;
-
 /// Feature bit in a [`Hello`]: the sender is an outbound-only node.
 pub(crate) const OUTBOUND_ONLY: u64 = 4_096;
 
-/// Feature bit in a [`Hello`]: the sender marks the writes whose expiry times it has only estimated.
-pub(crate) const ESTIMATES: u64 = 8_192;
-
-/// Feature bit in a [`Hello`]: the sender responds to `Extensions::requests_receipt`, and understands [`SiteDetails`].
-pub(crate) const RECEIPTS: u64 = 16_384;
-
 /// Feature bit in a [`Hello`]: the sender accepts [grown](crate::config::BatchSize::Growing) repair batches.
 pub(crate) const GROWN_BATCHES: u64 = 32_768;
-
-/// Feature bit in a [`Hello`]: the sender understands `Extensions::digest_patch`.
-pub(crate) const DIGEST_PATCHES: u64 = 65_536;
 
 /// Feature bit in a [`Hello`]: the upper 32 bits are the ID of the sender's epoch, or 0 if it has none.
 const EPOCHS: u64 = 131_072;
@@ -108,8 +80,7 @@ pub struct Hello {
     pub cluster: String,
     /// The oldest protocol version that the sender supports. The link uses the newest common version.
     pub oldest: u16,
-    /// Feature bits, including [`LEAVES_OUT`], [`JOINS`] and [`RANGES`]. A node uses a feature only if its
-    /// peer has announced it.
+    /// [`REQUIRED_FEATURES`], and further bits that report the sender's state and settings.
     pub features: u64,
     /// The sender's name.
     pub node: NodeId,
@@ -168,10 +139,9 @@ pub(crate) struct Extensions {
     /// message. `None` lets the receiver choose the range.
     #[serde(rename = "until", default)]
     pub(crate) forwarding_range_end: Option<NodeId>,
-    /// The minimum number of seconds for which nodes must keep using tree broadcast, because the cluster has
-    /// members that do not support range-based broadcast.
+    /// Always 0. The field remains because the binary encoding is positional.
     #[serde(rename = "tree_s", default)]
-    pub(crate) tree_fallback_seconds: u8,
+    pub(crate) unused_tree_seconds: u8,
     /// The sender's progress in its first sync. Set on `Summary`, `InSync`, `Digest` and `Delta` messages.
     #[serde(rename = "sync", default)]
     pub(crate) first_sync_flag: SyncFlag,
@@ -292,8 +262,7 @@ pub(crate) struct ClusterMergeReport {
     pub(crate) foreign_peer: NodeId,
 }
 
-/// The sender's progress in its first sync. Releases before 0.2.0 do not send this flag, and are treated as
-/// synced.
+/// The sender's progress in its first sync.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct SyncFlag(u8);
@@ -338,8 +307,7 @@ pub enum Message<D, X> {
         /// The direction of the transfer if the states differ.
         mode: Mode,
     },
-    /// The response to a `Summary` if the states are equal. Version 0.1.0 also sends it if the summary has no
-    /// state hash.
+    /// The response to a `Summary` if the states are equal.
     InSync,
     /// A response to a `Summary` that carries no comparison result. Either the `Summary` requested no
     /// comparison of states, or the result will be sent later.

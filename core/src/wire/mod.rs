@@ -21,14 +21,11 @@ pub(crate) use codec::{
 #[doc(hidden)]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use instances::{InstanceListVersion, InstanceSync};
-pub(crate) use message::{
-    ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DIGEST_PATCHES, DOWN_RECORDS, DependencyRequest,
-    DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, IDENTITIES, INSTANCES, NOTES, ORIGIN_MAX,
-    ORIGINS, OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
-};
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, StatusReport, VERSION, VERSION_OLDEST};
-#[doc(hidden)]
-pub use message::{
-    Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, RANGES, update_bytes_max,
+pub(crate) use message::{
+    ClusterMergeReport, ClusterOrigin, DependencyRequest, DownRecords, Extensions, GROWN_BATCHES, IDENTITIES,
+    INSTANCES, JOINS, NOTES, ORIGIN_MAX, OUTBOUND_ONLY, SiteDetails, SyncFlag, WritePrefix, epoch_features,
 };
+#[doc(hidden)]
+pub use message::{Compare, Frame, Hello, MemberUpdate, Message, REQUIRED_FEATURES, update_bytes_max};
 pub(crate) use patch::{PATCHED_BYTES_MAX, PatchDictionary};

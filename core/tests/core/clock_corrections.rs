@@ -158,12 +158,3 @@ fn thousands_of_values_return() {
     reconnect(&mut net);
     assert_eq!(net.engine("board").state().len(), 3_001);
 }
-
-#[test]
-fn value_returns_from_a_released_peer() {
-    let mut net = cluster(DAY, HOUR);
-    net.nodes_on_0_1.insert(id("hub"));
-    restart_board_without_hub(&mut net);
-    reconnect(&mut net);
-    assert_lease(&net, true);
-}

@@ -79,27 +79,25 @@ fn node_that_missed_the_removal_of_a_dead_member_removes_it_too() {
 }
 
 #[test]
-fn down_records_are_not_repeated_to_equal_or_released_peers() {
+fn down_records_are_not_repeated_to_equal_peers() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     register_and_kill(&mut net, "c");
-    net.nodes_on_0_1.insert(id("old"));
-    net.start(config("old", &["a"], Tuning::default()), 1);
+    net.start(config("new", &["a"], Tuning::default()), 1);
     net.run(Duration::from_secs(10));
     let received =
-        |net: &Net| ["b", "old"].map(|at| net.engine(at).stats().received(MessageKind::Members).messages);
+        |net: &Net| ["b", "new"].map(|at| net.engine(at).stats().received(MessageKind::Members).messages);
     let before = received(&net);
     net.run(Duration::from_secs(60));
     assert_eq!(received(&net), before);
 }
 
-/// Returns a cluster of a hub, an outbound-only node and a 0.1 node.
+/// Returns a cluster of a hub, an outbound-only node and another node.
 fn cluster_with_a_site() -> Net {
     let mut net = Net::joined(&["hub"], Tuning::default());
-    net.nodes_on_0_1.insert(id("old"));
-    net.start(config("old", &["hub"], Tuning::default()), 1);
+    net.start(config("other", &["hub"], Tuning::default()), 1);
     net.start_site("site", "hub");
     net.run(Duration::from_secs(15));
-    assert_eq!(status_of_site(&net, "old"), Some(Status::Alive));
+    assert_eq!(status_of_site(&net, "other"), Some(Status::Alive));
     net
 }
 
@@ -108,15 +106,12 @@ fn status_of_site(net: &Net, at: &str) -> Option<Status> {
 }
 
 #[test]
-fn dead_outbound_only_member_stays_down_although_a_released_node_marks_it_as_left() {
+fn dead_outbound_only_member_stays_down_until_it_is_removed() {
     let mut net = cluster_with_a_site();
     register_and_kill(&mut net, "site");
     net.run(Duration::from_secs(10));
-    // A real 0.1 node broadcasts such a record automatically.
-    net.command("old", |engine, now| engine.forget(&id("site"), now)).expect("the member is down");
-    net.start(config("new", &["old"], Tuning::default()), 1);
+    net.start(config("new", &["other"], Tuning::default()), 1);
     net.run(Duration::from_secs(20));
-    assert_eq!(status_of_site(&net, "old"), Some(Status::Left));
     assert_eq!(status_of_site(&net, "hub"), Some(Status::Down));
     assert_eq!(status_of_site(&net, "new"), Some(Status::Down));
 
@@ -125,11 +120,11 @@ fn dead_outbound_only_member_stays_down_although_a_released_node_marks_it_as_lef
 }
 
 #[test]
-fn graceful_leave_of_an_outbound_only_member_is_no_failure_in_a_cluster_with_a_released_node() {
+fn graceful_leave_of_an_outbound_only_member_is_no_failure() {
     let mut net = cluster_with_a_site();
     net.command("site", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(20));
-    net.start(config("new", &["old"], Tuning::default()), 1);
+    net.start(config("new", &["other"], Tuning::default()), 1);
     net.run(Duration::from_secs(20));
     assert_eq!(status_of_site(&net, "hub"), Some(Status::Left));
     for emitted in &net.events {

@@ -45,7 +45,7 @@ impl FaultyPeer {
             version: wire::VERSION,
             cluster: "test".into(),
             oldest: wire::VERSION_OLDEST,
-            features: 0,
+            features: wire::REQUIRED_FEATURES,
             node: id(name),
             incarnation: Incarnation(1),
             generation: Generation(1),

@@ -191,19 +191,6 @@ fn deficit_survives_a_restart_until_the_loss_is_accepted() {
 }
 
 #[test]
-fn deficit_is_tracked_with_a_source_of_an_earlier_release() {
-    let mut net = filled(&["a"], paced(), KEYS);
-    net.nodes_on_0_1.insert(crate::net::id("a"));
-    join(&mut net, "b", "a", paced());
-    net.cut(&["a"], &["b"]);
-    net.run(Duration::from_secs(20));
-    assert!(!is_ready(&net, "b"));
-    net.cuts.clear();
-    run_until_synced(&mut net, "b");
-    assert_eq!(net.engine("b").state().len(), KEYS);
-}
-
-#[test]
 fn cold_start_from_differing_stores_ends_synced() {
     let mut net = Net::<Store>::empty();
     let names = ["a", "b", "c"];

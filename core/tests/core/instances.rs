@@ -51,15 +51,12 @@ fn seen(engine: &Engine<Store>, of: &str) -> Vec<Instance> {
     all
 }
 
-/// Returns `true` if all current nodes have the instances and the record that `of` has published.
+/// Returns `true` if all nodes have the instances and the record that `of` has published.
 fn is_replicated(net: &Net, of: &str) -> bool {
     let own: Vec<Instance> = net.engine(of).own_instances().cloned().collect();
     let metadata =
         |engine: &Engine<Store>| engine.members().member(&id(of)).map(|member| member.metadata.clone());
-    net.engines.iter().all(|(at, engine)| {
-        metadata(engine) == metadata(net.engine(of))
-            && (net.nodes_on_0_1.contains(at) || seen(engine, of) == own)
-    })
+    net.engines.values().all(|engine| metadata(engine) == metadata(net.engine(of)) && seen(engine, of) == own)
 }
 
 fn sent_bytes(net: &Net) -> u64 {
@@ -345,30 +342,19 @@ fn node_is_not_ready_until_it_has_all_instances() {
 }
 
 #[test]
-fn released_nodes_see_the_healthiest_instance_and_do_not_erase_the_others() {
-    let mut net = Net::joined(&[], Tuning::default());
-    net.nodes_on_0_1.insert(id("old"));
-    for name in ["old", "b", "c"] {
-        net.start(config(name, &["old"], Tuning::default()), 1);
-    }
-    net.run(Duration::from_secs(3));
+fn record_summarises_a_service_by_its_healthiest_instance() {
+    let mut net = Net::joined(&["a", "b"], Tuning::default());
     let mut large = instance("large", 1);
     large.service.tags.insert("note".into(), "x".repeat(500));
     register(&mut net, "b", [large, instance("shop", 1), instance("shop", 2)]);
-    let ports = |net: &Net| Vec::from_iter(net.services("old").filter_map(|(_, service)| service.port));
+    let ports = |net: &Net| {
+        let record = net.engine("a").members().member(&id("b")).expect("a member");
+        Vec::from_iter(record.services().iter().filter_map(|service| service.port))
+    };
     net.run_until("all have the instances", |net| is_replicated(net, "b"));
     assert_eq!(ports(&net), [1, 1]);
     set_health(&mut net, "b", "shop:1", Health::Down, "");
     assert_eq!(ports(&net), [1, 2]);
-
-    // This node learns of `b` only through the 0.1 node.
-    net.cut(&["d"], &["b", "c"]);
-    net.start(config("d", &["old"], Tuning::default()), 1);
-    net.run(Duration::from_secs(3));
-    assert!(!net.engine("d").sync_status().is_ready, "the record shows that a list is missing");
-    net.cuts.clear();
-    net.run_until("d is ready", |net| net.engine("d").sync_status().is_ready);
-    assert!(is_replicated(&net, "b"));
 }
 
 #[test]
@@ -484,7 +470,7 @@ fn send_patch(net: &mut Net, is_browser_client: bool, ids: &[String]) {
         version: wire::VERSION,
         cluster: "test".into(),
         oldest: wire::VERSION_OLDEST,
-        features: 0,
+        features: wire::REQUIRED_FEATURES,
         node: id("peer"),
         incarnation: Incarnation(1),
         generation: Generation(1),

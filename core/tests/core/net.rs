@@ -2,7 +2,6 @@ use bytes::Bytes;
 use rumormill_core::engine::{AckId, LinkFailure};
 use rumormill_core::state::State;
 use rumormill_core::store::Limits;
-use rumormill_core::wire::{self, Hello};
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, LinkId,
     NodeId, Notice, Output, Service, Store, Tuning, Writer,
@@ -70,8 +69,6 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) refused: BTreeSet<NodeId>,
     /// Ordered pairs of nodes between which a firewall rejects new connections.
     pub(crate) rejected: BTreeSet<(NodeId, NodeId)>,
-    /// Nodes that use only the wire features of version 0.1.0.
-    pub(crate) nodes_on_0_1: BTreeSet<NodeId>,
     /// The time that a frame takes. Dials and closes take none.
     pub(crate) latency: Duration,
     /// The frames in flight, with their arrival times and receivers.
@@ -175,7 +172,6 @@ impl<S: State> Net<S> {
             silent_dials: VecDeque::new(),
             refused: BTreeSet::new(),
             rejected: BTreeSet::new(),
-            nodes_on_0_1: BTreeSet::new(),
             latency: Duration::ZERO,
             frames_in_flight: VecDeque::new(),
             links: BTreeMap::new(),
@@ -376,10 +372,6 @@ impl<S: State> Net<S> {
                         heard.push(frame.clone());
                     }
                     let peer = self.links.get(&end).cloned();
-                    let is_released =
-                        |(peer, _): &End| self.nodes_on_0_1.contains(peer) || self.nodes_on_0_1.contains(id);
-                    let frame =
-                        if peer.as_ref().is_some_and(is_released) { self.as_released(&frame) } else { frame };
                     if let Some((peer, link)) = peer
                         && !self.cuts.contains(&(id.clone(), peer.clone()))
                     {
@@ -405,17 +397,6 @@ impl<S: State> Net<S> {
             self.queue.push_back((receiver, frame));
         } else {
             self.frames_in_flight.push_back((self.now + self.latency, receiver, frame));
-        }
-    }
-
-    /// Removes the parts of a frame that version 0.1.0 does not send or read.
-    fn as_released(&self, frame: &Bytes) -> Bytes {
-        match wire::decode_hello(frame, self.codec, "test") {
-            Ok(hello) => wire::encode_hello(&Hello { features: 0, ..hello }, self.codec),
-            Err(_) => {
-                let decoded = wire::decode_frame::<S::Digest, S::Delta>(frame, self.codec);
-                wire::encode(&decoded.expect("well-formed").expect("a known message type"), self.codec)
-            }
         }
     }
 

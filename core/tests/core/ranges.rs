@@ -1,6 +1,6 @@
 //! Tests of range broadcast, in which each message assigns its receiver a range of members to forward to.
 
-use crate::net::{Net, NodeEvent, id};
+use crate::net::{Net, NodeEvent};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Event, MessageKind, NodeId, Status, Tags, Tuning, Value};
 
@@ -14,9 +14,8 @@ fn number(value: u32) -> Value {
     Value::text(&value.to_string()).expect("short")
 }
 
-fn joined(nodes_on_0_1: &[u32]) -> Net {
+fn joined() -> Net {
     let mut net = Net::empty();
-    net.nodes_on_0_1 = nodes_on_0_1.iter().map(|at| id(&name(*at))).collect();
     for at in 0..COUNT {
         let join = if at == 0 { vec![] } else { vec![name(0)] };
         let join: Vec<&str> = join.iter().map(String::as_str).collect();
@@ -47,7 +46,7 @@ fn has(net: &Net, value: u32) -> (usize, u64) {
 
 #[test]
 fn write_is_sent_once_to_each_member() {
-    let mut net = joined(&[]);
+    let mut net = joined();
     for at in [0, 13, COUNT - 1] {
         let before = has(&net, at).1;
         write(&mut net, at, at);
@@ -57,7 +56,7 @@ fn write_is_sent_once_to_each_member() {
 
 #[test]
 fn range_of_failed_forwarder_is_reassigned() {
-    let mut net = joined(&[]);
+    let mut net = joined();
     let all: Vec<String> = (0..COUNT).map(name).collect();
     let forwarder = (1..COUNT).find(|at| {
         let others: Vec<&str> = all.iter().map(String::as_str).filter(|other| *other != name(*at)).collect();
@@ -74,34 +73,8 @@ fn range_of_failed_forwarder_is_reassigned() {
 
 #[test]
 #[ignore = "second tier"]
-fn tree_fallback_ends_a_minute_after_last_old_node_stops() {
-    let mut net = joined(&[7, 20]);
-    for at in [0, 7, 13] {
-        let before = has(&net, at).1;
-        write(&mut net, at, at);
-        let (has, rumors) = has(&net, at);
-        assert_eq!(has, COUNT as usize, "by {}", name(at));
-        assert!(rumors - before <= 2 * u64::from(COUNT), "by {}: no more than the tree sends", name(at));
-    }
-    net.kill("n07");
-    net.run(Duration::from_secs(90));
-    let before = has(&net, 1).1;
-    write(&mut net, 1, 1);
-    assert!(
-        has(&net, 1).1 - before > u64::from(COUNT) * 3 / 2,
-        "one old node remains, so the tree is still used"
-    );
-    net.kill("n20");
-    net.run(Duration::from_secs(75));
-    let before = has(&net, 2).1;
-    write(&mut net, 2, 2);
-    assert_eq!(has(&net, 2), (COUNT as usize - 2, before + u64::from(COUNT) - 3));
-}
-
-#[test]
-#[ignore = "second tier"]
 fn write_crosses_once_to_each_other_zone() {
-    let mut net = joined(&[]);
+    let mut net = joined();
     let zone = |at: u32| {
         if at < 5 {
             "a"
@@ -159,7 +132,7 @@ fn suspected_gateway_is_bypassed() {
 #[test]
 #[ignore = "second tier"]
 fn write_is_sent_once_to_each_member_if_link_limits_differ() {
-    let mut net = joined(&[]);
+    let mut net = joined();
     for at in 0..COUNT {
         let tuning = Tuning { links_max: [8, 12, 64][at as usize % 3], ..Tuning::default() };
         net.command(&name(at), |engine, now| engine.tune(tuning, now)).expect("valid");

@@ -3,6 +3,7 @@
 
 use crate::net::{address, id};
 use proptest::prelude::*;
+use rumormill_core::id::NODE_ID_BYTES_MAX;
 use rumormill_core::store::{Delta, Key, SyncRequest};
 use rumormill_core::wire::{self, FRAME_BYTES_MAX, Frame, Hello, Message};
 use rumormill_core::{
@@ -12,6 +13,9 @@ use rumormill_core::{
 
 const NOW: Instant = Instant::from_micros(5_000_000);
 const LINK: LinkId = LinkId::Accepted(1);
+
+/// The feature bits that every engine of 0.7.0 sets, whatever its role, state and codec.
+const FEATURES_OF_0_7: [u64; 10] = [1, 4, 32, 64, 512, 1_024, 2_048, 8_192, 16_384, 65_536];
 
 fn engine() -> Engine<Store> {
     let mut engine =
@@ -28,7 +32,7 @@ fn hello() -> Hello {
         version: wire::VERSION,
         cluster: "test".into(),
         oldest: wire::VERSION_OLDEST,
-        features: 0,
+        features: wire::REQUIRED_FEATURES,
         node: id("b"),
         incarnation: Incarnation(1),
         generation: Generation(1),
@@ -99,6 +103,36 @@ fn invalid_hello_is_rejected() {
     }
 }
 
+#[test]
+fn peer_without_a_required_feature_is_rejected() {
+    let name = "x".repeat(NODE_ID_BYTES_MAX);
+    let advice = format!("'{name}' lacks a required feature; upgrade it to 0.7.0 first");
+    for codec in Codec::ALL {
+        for bit in FEATURES_OF_0_7 {
+            let old = Hello { node: id(&name), features: wire::REQUIRED_FEATURES & !bit, ..hello() };
+            refuses(codec, &[wire::encode_hello(&old, codec).to_vec()], CloseCode::Version, &advice);
+        }
+    }
+}
+
+#[test]
+fn features_of_0_7_are_announced_and_sufficient() {
+    let features = FEATURES_OF_0_7.iter().sum();
+    for codec in Codec::ALL {
+        let mut engine = engine();
+        link_up(&mut engine, codec);
+        let Some(Output::Send { frame, .. }) =
+            std::iter::from_fn(|| engine.poll()).find(|output| matches!(output, Output::Send { .. }))
+        else {
+            panic!("the engine sends its handshake")
+        };
+        let sent = wire::decode_hello(&frame, codec, "test").expect("a valid handshake");
+        assert_eq!(sent.features & features, features);
+        hand(&mut engine, wire::encode_hello(&Hello { features, ..hello() }, codec));
+        assert_eq!(engine.linked_peers().len(), 1);
+    }
+}
+
 /// A running node sends its `Hello` immediately, but a leaving node waits for the peer's. The transition must
 /// not send it twice.
 #[test]
@@ -143,7 +177,8 @@ fn later_version_is_recognised_regardless_of_other_fields() {
 fn unknown_fields_and_messages_are_skipped() {
     let mut engine = engine();
     link_up(&mut engine, Codec::Postcard);
-    let newer = Hello { version: 9, features: 5, to: Some(id("a")), ..hello() };
+    let newer =
+        Hello { version: 9, features: wire::REQUIRED_FEATURES | 1 << 31, to: Some(id("a")), ..hello() };
     let greeting = [wire::encode_hello(&newer, Codec::Postcard).to_vec(), b"more".to_vec()].concat();
     hand(&mut engine, greeting);
     assert_eq!(engine.linked_peers().len(), 1);

@@ -52,11 +52,7 @@ impl<S: State> Engine<S> {
             link.flow.ignored_since.get_or_insert(self.now);
         }
         let is_keep_alive = matches!(&frame.message, Message::Members { records, compare: None } if records.is_empty())
-            && *extensions
-                == Extensions {
-                    tree_fallback_seconds: extensions.tree_fallback_seconds,
-                    ..Extensions::default()
-                };
+            && *extensions == Extensions::default();
         if is_keep_alive || extensions.receipt != 0 {
             link.flow.on_progress(self.now);
         }

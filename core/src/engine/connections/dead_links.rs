@@ -43,7 +43,7 @@ impl<S: State> Engine<S> {
         generation: Generation,
     ) {
         for id in self.links.established_to(peer).to_vec() {
-            let Some(link) = self.links.get(id).filter(|link| id != new && link.has_receipts()) else {
+            let Some(link) = self.links.get(id).filter(|_| id != new) else {
                 continue;
             };
             // The process of another generation may no longer exist.

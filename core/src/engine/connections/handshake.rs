@@ -38,16 +38,7 @@ impl<S: State> Engine<S> {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.cluster.clone(),
             oldest: wire::VERSION_OLDEST,
-            features: wire::LEAVES_OUT
-                | wire::RANGES
-                | wire::ORIGINS
-                | wire::ACKS
-                | wire::DEPENDENCIES
-                | wire::DOWN_RECORDS
-                | wire::HUB
-                | wire::ESTIMATES
-                | wire::RECEIPTS
-                | wire::DIGEST_PATCHES
+            features: wire::REQUIRED_FEATURES
                 | if codec == Codec::Postcard { wire::epoch_features(self.epoch_id) } else { 0 }
                 | if fingerprint.is_some() { wire::IDENTITIES } else { 0 }
                 | if self.config.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
@@ -78,6 +69,11 @@ impl<S: State> Engine<S> {
     ) -> Result<(), CloseReason> {
         let target = self.links.get(id).and_then(|link| link.target.clone());
         self.check_intended_endpoints(target.as_ref(), &hello)?;
+        if hello.features & wire::REQUIRED_FEATURES != wire::REQUIRED_FEATURES {
+            let reason =
+                alloc::format!("'{}' lacks a required feature; upgrade it to 0.7.0 first", hello.node);
+            return Err(CloseReason::new(CloseCode::Version, reason));
+        }
         if self.suspend_hello_on_name_conflict(id, &hello, bytes) {
             return Ok(());
         }
@@ -139,7 +135,7 @@ impl<S: State> Engine<S> {
             self.seeds.on_node_responded(address, &peer);
             self.seeds.on_duplicate_link(address, self.now);
         }
-        self.check_peer_can_be_hub(&greeting, features)?;
+        self.reject_second_link_to_hub(&greeting)?;
         // A leaving or outbound-only node has waited for the peer's `Hello` before sending its own.
         self.send_hello(id);
         if is_outbound_only {
@@ -163,7 +159,6 @@ impl<S: State> Engine<S> {
         self.links.establish(id, &own.id, &peer, generation, incarnation, features);
         if (is_outbound_only || self.is_outbound_only())
             && let Some(link) = self.links.get_mut(id)
-            && link.has_receipts()
         {
             link.flow = Flow::for_uplink();
         }
@@ -171,9 +166,6 @@ impl<S: State> Engine<S> {
         self.send_cluster_origin(id, &greeting, features);
         self.start_instance_sync(id, &greeting, features);
         self.send_site_details(&peer);
-        if features & wire::RANGES == 0 && greeting.address.is_some() {
-            self.broadcast.restart_tree_fallback(self.now);
-        }
         self.on_peer_activity(id, &peer, self.now);
         if let Some(peer) = self.to_first_sync_peer(&peer, SyncFlag::from_features(features)) {
             self.first_sync.on_contact(peer, self.now);

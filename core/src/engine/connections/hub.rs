@@ -75,7 +75,7 @@ impl<S: State> Engine<S> {
         self.links.outbound_only_link_count()
     }
 
-    /// Returns the connected outbound-only peers, except those that run version 0.3.0 and do not describe themselves.
+    /// Returns the connected outbound-only peers that have described themselves.
     #[doc(hidden)]
     pub fn outbound_peers(&self, now: Instant) -> impl Iterator<Item = OutboundPeer> {
         let connected = self.hub.sites.iter().filter(|(id, _)| self.links.is_outbound_only(id));

@@ -123,7 +123,7 @@ impl<S: State> Engine<S> {
             self.links.accept(id, now);
         }
         // A leaving node waits for the dialler's `Hello`, because the dialler may be a new process that
-        // replaces it under the same name. An outbound-only node first checks that the peer can be its hub.
+        // replaces it under the same name. An outbound-only node first checks that it has no link to that peer.
         if self.links.on_up(id, codec, now)
             && !self.is_outbound_only()
             && (matches!(id, LinkId::Dialed(_)) || self.lifecycle == Lifecycle::Running)

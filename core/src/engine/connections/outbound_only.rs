@@ -12,15 +12,14 @@ use crate::config::{ConfigError, EngineConfig, HEARTBEAT_MAX};
 use crate::engine::send::OutgoingMessage;
 use crate::engine::{Engine, Lifecycle, Notice, SyncState};
 use crate::hash::StateHash;
-use crate::id::{Generation, NODE_ID_BYTES_MAX, NodeId};
+use crate::id::{NODE_ID_BYTES_MAX, NodeId};
 use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
-use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, Link};
 use crate::transport::seeds::Seed;
-use crate::wire::{self, Cause, CloseCode, CloseReason, Extensions, SiteDetails};
+use crate::wire::{Cause, CloseCode, CloseReason, Extensions, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -56,8 +55,6 @@ pub(in crate::engine) struct Uplinks {
     connected_hubs: Vec<NodeId>,
     /// The hubs that were lost most recently, oldest first.
     former_hubs: Vec<NodeId>,
-    /// The members that cannot be hubs until they restart with a newer version.
-    members_without_hub_support: Map<NodeId, Generation>,
     /// When the node last lost a hub.
     last_hub_lost_at: Instant,
     /// When the node last noticed that it had no hub.
@@ -136,7 +133,6 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn send_site_details(&mut self, hub: &NodeId) {
         if let Some(uplinks) = &self.uplinks
             && let Some(link) = self.links.preferred(hub)
-            && self.links.supports(hub, wire::RECEIPTS)
         {
             let details = SiteDetails {
                 version: env!("CARGO_PKG_VERSION").into(),
@@ -207,21 +203,11 @@ impl<S: State> Engine<S> {
         self.set_tags(tags, self.now).expect("the tags leave room for the hubs");
     }
 
-    /// Checks the `Hello` of a peer before this node sends its own. A 0.1 or 0.2 node that has seen this node's `Hello`
-    /// would suspect it when the link closes.
-    pub(in crate::engine) fn check_peer_can_be_hub(
-        &mut self,
-        peer: &Member,
-        features: u64,
-    ) -> Result<(), CloseReason> {
-        let Some(uplinks) = &mut self.uplinks else { return Ok(()) };
-        if features & wire::HUB == 0 {
-            uplinks.members_without_hub_support.insert(peer.id.clone(), peer.generation);
-            let reason =
-                alloc::format!("'{}' needs version 0.3 to be the hub of an outbound-only node", peer.id);
-            return Err(CloseReason::new(CloseCode::Version, reason));
-        }
-        if self.links.incarnation(&peer.id).is_some_and(|linked| linked >= peer.incarnation) {
+    /// Checks the `Hello` of a peer before this outbound-only node sends its own. A hub that received it would close the
+    /// existing link.
+    pub(in crate::engine) fn reject_second_link_to_hub(&self, peer: &Member) -> Result<(), CloseReason> {
+        let is_linked = self.links.incarnation(&peer.id).is_some_and(|linked| linked >= peer.incarnation);
+        if self.is_outbound_only() && is_linked {
             return Err(CloseReason::new(CloseCode::Idle, "the nodes are already linked"));
         }
         Ok(())
@@ -331,19 +317,13 @@ impl<S: State> Engine<S> {
             return;
         }
         let members = self.membership.list();
-        uplinks.members_without_hub_support.retain(|id, generation| {
-            members.member(id).is_some_and(|member| member.generation == *generation)
-        });
         let mut peers = uplinks.former_hubs.clone();
         if now >= uplinks.next_hub_search_at {
             uplinks.next_hub_search_at = now + self.config.tuning.probe_us.max(search_pause);
             let is_candidate = |member: &&Member| {
                 // An isolated node has marked all members as down.
                 let may_run = member.status.is_active() || uplinks.connected_hubs.is_empty();
-                may_run
-                    && !member.is_client()
-                    && !self.links.is_linked_or_dialling(&member.id)
-                    && !uplinks.members_without_hub_support.contains_key(&member.id)
+                may_run && !member.is_client() && !self.links.is_linked_or_dialling(&member.id)
             };
             let candidates: Vec<&Member> = members.iter().filter(is_candidate).collect();
             let choice = self.rng.below(candidates.len() as u64) as usize;

@@ -86,7 +86,7 @@ impl<S: State> Engine<S> {
         self.lifecycle == Lifecycle::Running
             && !self.is_light_client()
             && !self.links.is_browser_client(peer)
-            && self.links.supports(peer, wire::DOWN_RECORDS)
+            && self.links.preferred(peer).is_some()
     }
 
     /// Returns as many `Down` records as fit in a frame. They start at a random member, so that repeated responses

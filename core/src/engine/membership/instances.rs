@@ -1,8 +1,8 @@
 //! Replicates [instance lists](crate::membership::instance_list).
 //!
 //! A change is broadcast along the same route as a member record, but as a patch. The receiver derives the new
-//! record from the patched list. Peers that do not support lists receive the record instead. A node that has a
-//! record without the matching list requests the difference.
+//! record from the patched list. Browser clients, and peers that are not yet known to use lists, receive the record
+//! instead. A node that has a record without the matching list requests the difference.
 
 use crate::base::record::Record;
 use crate::engine::send::OutgoingMessage;
@@ -15,7 +15,6 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::lists::FRAME_BYTES;
 use crate::sync::publishes_instance_list;
-use crate::transport::links::Links;
 use crate::wire::{self, Cause, Extensions, InstanceListVersion, InstanceSync, MemberUpdate, SyncFlag};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -24,7 +23,7 @@ impl<S: State> Engine<S> {
     /// Handles a peer's handshake. A peer that is not synced receives the versions that it must reach. They
     /// precede all anti-entropy messages on the link, so that peer cannot become ready before it has them.
     pub(in crate::engine) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
-        // The peer may have been restarted with another release.
+        // The peer may have restarted since its last handshake.
         self.instance_lists.peers_with_list_support.remove(&peer.id);
         if self.is_light_client() || peer.is_light_client() {
             return;
@@ -32,15 +31,10 @@ impl<S: State> Engine<S> {
         if features & wire::INSTANCES != 0 {
             self.instance_lists.peers_with_list_support.insert(peer.id.clone());
         }
-        self.first_sync.has_legacy_peer |= features & wire::ORIGINS == 0;
         if SyncFlag::from_features(features) == SyncFlag::SYNCED {
             return;
         }
-        let targets = self.instance_lists.first_sync_targets_for(
-            &peer.id,
-            features & wire::HUB != 0,
-            self.membership.list(),
-        );
+        let targets = self.instance_lists.first_sync_targets_for(&peer.id, self.membership.list());
         if !targets.is_empty() {
             let mut next = OutgoingMessage::empty(Cause::Greeting);
             next.instances = Some(InstanceSync { first_sync_targets: targets, ..InstanceSync::default() });
@@ -160,9 +154,7 @@ impl<S: State> Engine<S> {
     /// Returns `source` if it can have the member's list, and otherwise a peer that is certain to obtain it.
     fn choose_instance_list_source(&self, id: &NodeId, source: &NodeId) -> Option<NodeId> {
         let member = self.membership.list().member(id)?;
-        if self.instance_lists.peers_with_list_support.contains(source)
-            && peer_replicates_instance_list(source, member, &self.links)
-        {
+        if self.instance_lists.peers_with_list_support.contains(source) {
             return Some(source.clone());
         }
         if self.is_outbound_only() {
@@ -216,9 +208,6 @@ impl<S: State> Engine<S> {
             };
             if room > 0
                 && lists.peers_with_list_support.contains(peer)
-                && members
-                    .member(&id)
-                    .is_some_and(|member| peer_replicates_instance_list(peer, member, &self.links))
                 && records.get(&id) == Some(&Cause::Tree)
                 && let Some(list) = list_of(&id).filter(is_current)
             {
@@ -269,9 +258,4 @@ impl<S: State> Engine<S> {
             ..sync
         })
     }
-}
-
-/// Returns `false` if the peer runs 0.2.0 and the member is outbound-only. Such a peer needs the member's record.
-fn peer_replicates_instance_list(peer: &NodeId, member: &Member, links: &Links) -> bool {
-    !member.is_client() || links.supports(peer, wire::HUB)
 }

@@ -5,12 +5,12 @@ use crate::engine::event::Event;
 use crate::engine::{Engine, Lifecycle};
 use crate::id::{Address, Incarnation, NodeId};
 use crate::membership::list::News;
-use crate::membership::{DeathReportVerdict, InactiveAction, LEAVING_MAX, Member, OwnRecordVerdict, Status};
+use crate::membership::{DeathReportVerdict, InactiveAction, Member, OwnRecordVerdict, Status};
 use crate::ordered::Map;
 use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, CloseReason, HUB, JOINS, MemberUpdate};
+use crate::wire::{Cause, CloseCode, CloseReason, JOINS, MemberUpdate};
 
 /// How long a removed member stays in the list as `Left`, so that the removal reaches all nodes. Gossip
 /// normally takes seconds.
@@ -143,16 +143,6 @@ impl<S: State> Engine<S> {
         if self.on_purged_member_record(update, from) {
             return None;
         }
-        if self.may_be_assumed_leave(update, from) {
-            // If an unknown member has failed, the exchange of `Down` records reports that.
-            let ours = self.membership.list().member(&update.member.id)?;
-            if ours.precedence() >= update.member.precedence() {
-                return None;
-            }
-            let mut failure = update.clone();
-            failure.member.status = Status::Down;
-            return self.on_member_update(&failure, from);
-        }
         let member = &update.member;
         let id = member.id.clone();
         let is_inactive = member.status.is_inactive();
@@ -185,17 +175,6 @@ impl<S: State> Engine<S> {
             self.outbox(from).member_records.entry(id.clone()).or_insert(Cause::Correction);
         }
         should_forward.then_some(id)
-    }
-
-    /// Returns `true` if the sender may have only assumed that the member has left.
-    ///
-    /// Versions before 0.3 treat an outbound-only member as a browser client, and mark it as left once it has been down
-    /// for [`LEAVING_MAX`]. Accepting that record would hide the failure.
-    fn may_be_assumed_leave(&self, update: &MemberUpdate, from: &NodeId) -> bool {
-        update.member.status == Status::Left
-            && update.member.is_outbound_only()
-            && Duration::from_secs(u64::from(update.gone_s)) >= LEAVING_MAX
-            && !self.links.supports(from, HUB)
     }
 
     /// Handles a report that a member is alive although this node has marked it as down.
@@ -315,11 +294,10 @@ impl<S: State> Engine<S> {
             );
         }
         let Member { incarnation, generation, address, .. } = greeting;
-        // An admitted member keeps its name against a joining node. A node of version 0.1.0 does not report
-        // whether it is joining, so against such a node the earlier generation wins.
+        // An admitted member keeps its name against a joining node. Otherwise the earlier generation wins.
         let gives_up = match (self.is_admitted_to_cluster, features & JOINS != 0) {
             (true, true) => false,
-            (false, false) if features != 0 => true,
+            (false, false) => true,
             _ => (generation, &address) < (own.generation, &own.address),
         };
         if gives_up {

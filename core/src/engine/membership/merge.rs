@@ -113,7 +113,7 @@ impl<S: State> Engine<S> {
     /// A known peer that is joining also receives it, because it may have restarted without its data and with
     /// an additional join address.
     pub(in crate::engine) fn send_cluster_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
-        if features & wire::ORIGINS == 0 || self.is_light_client() || peer.is_light_client() {
+        if self.is_light_client() || peer.is_light_client() {
             return;
         }
         let is_known = self.membership.is_listed_or_purged(&peer.id)
@@ -192,7 +192,6 @@ impl<S: State> Engine<S> {
         });
         for peer in self.links.peers() {
             if let Some(link) = self.links.preferred(&peer)
-                && self.links.supports(&peer, wire::ORIGINS)
                 && !self.links.is_browser_client(&peer)
             {
                 let merge = Some(report.clone());

@@ -5,7 +5,7 @@
 //! A member that looks down to this node may have left, or may have been removed by an operator, while
 //! this node was unreachable. Each attempt therefore also sends a query to one peer: a `Down` record whose
 //! age is `PURGED`. A peer that knows that the member has left replies with a `Left` record, which ends the
-//! attempts. Versions before 0.2 ignore both records as too old.
+//! attempts.
 
 use crate::base::record::Record;
 use crate::engine::Engine;

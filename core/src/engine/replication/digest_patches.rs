@@ -22,7 +22,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn patch_digest(&mut self, id: LinkId, digest: Bytes) -> Bytes {
         let is_outbound_only = self.is_outbound_only();
         let Some(link) = self.links.get_mut(id) else { return digest };
-        let is_accepted = link.accepts_digest_patches() && link.codec == Codec::Postcard;
+        let is_accepted = link.codec == Codec::Postcard;
         let is_worthwhile = (LARGE_DIGEST_BYTES..=PATCHED_BYTES_MAX).contains(&digest.len());
         if !(is_outbound_only && is_accepted && is_worthwhile) {
             return digest;

@@ -14,7 +14,7 @@ use crate::state::{Part, State, WriteId};
 use crate::sync::PendingSummary;
 use crate::time::Instant;
 use crate::transport::links::{DialTarget, Links};
-use crate::wire::{self, Cause};
+use crate::wire::Cause;
 use alloc::vec::Vec;
 
 /// Changed member records from one message are forwarded individually up to this number, or up to one
@@ -24,20 +24,11 @@ const FORWARDED_SHARE: usize = 8;
 
 impl Peers for Links {
     fn all(&self) -> Vec<NodeId> {
-        self.peers_with_features().map(|(peer, _)| peer.clone()).collect()
-    }
-
-    fn without_range_support(&self) -> Vec<NodeId> {
-        let peers = self.peers_with_features().filter(|(_, features)| features & wire::RANGES == 0);
-        peers.map(|(peer, _)| peer.clone()).collect()
+        self.iter_peers().cloned().collect()
     }
 
     fn contains(&self, id: &NodeId) -> bool {
         self.preferred(id).is_some()
-    }
-
-    fn supports_ranges(&self, id: &NodeId) -> bool {
-        self.supports(id, wire::RANGES)
     }
 }
 

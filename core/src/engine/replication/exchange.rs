@@ -18,8 +18,7 @@ use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
-    Cause, CloseCode, CloseReason, Compare, ESTIMATES, Extensions, Frame, MemberUpdate, Message, MessageKind,
-    SyncFlag,
+    Cause, CloseCode, CloseReason, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, SyncFlag,
 };
 use alloc::vec::Vec;
 
@@ -66,7 +65,6 @@ impl<S: State> Engine<S> {
         if extensions.has_undiallable_members && !self.links.is_browser_client(from) {
             self.start_announcing_all_writes();
         }
-        self.broadcast.extend_tree_fallback(extensions.tree_fallback_seconds, now);
         if kind.has_sync_flag()
             && !self.first_sync.is_finished()
             && let Some(peer) = self.to_first_sync_peer(from, extensions.first_sync_flag)
@@ -350,8 +348,7 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<bool, CloseReason> {
         if let Some(delta) = &delta {
-            let reports_confidence = self.links.supports(from, ESTIMATES);
-            let response = self.state.on_expiry_response(from, delta, reports_confidence, now);
+            let response = self.state.on_expiry_response(from, delta, now);
             if let Some(changes) = response.map_err(invalid_delta_refusal)? {
                 let is_new = !changes.is_empty();
                 self.emit_changes(changes, Some(from));

@@ -28,14 +28,14 @@ fn restart(store: &mut Store, wall_clock: Instant, now: Instant) {
 }
 
 /// Sends all queries that are due to `peer`. Returns their number.
-fn query(store: &mut Store, peer: &Store, reports_confidence: bool, now: Instant) -> usize {
+fn query(store: &mut Store, peer: &Store, now: Instant) -> usize {
     let name = &peer.writer().node;
     let mut count = 0;
-    while let Some(request) = store.expiry_query(name, true, now) {
+    while let Some(request) = store.expiry_query(name, now) {
         count += 1;
         let Some(response) = peer.delta(&request, now) else { break };
         let (_, response) = travel(&response.delta);
-        let changes = store.on_expiry_response(name, &response, reports_confidence, now);
+        let changes = store.on_expiry_response(name, &response, now);
         assert!(changes.expect("a valid delta").is_some());
     }
     assert_sound(store);
@@ -57,23 +57,12 @@ fn after_correction() -> (Store, Store, Instant) {
 }
 
 #[test]
-fn tombstone_of_a_released_peer_does_not_confirm_an_expiry() {
-    let (mut hub, mut board, now) = after_correction();
-    let mut released = store("released");
-    repair(&mut released, &mut hub, now);
-    expire(&mut released, now + HOUR);
-    query(&mut board, &released, false, now);
-    query(&mut board, &hub, false, now);
-    assert_eq!(board.deadline(), Some(START + HOUR));
-}
-
-#[test]
 fn delayed_response_does_not_revive_an_expired_value() {
     let (hub, mut board, now) = after_correction();
     let name = &hub.writer().node;
-    let request = board.expiry_query(name, true, now).expect("a query is due");
+    let request = board.expiry_query(name, now).expect("a query is due");
     let response = hub.delta(&request, now).expect("the request is unambiguous").delta;
-    board.on_expiry_response(name, &response, true, now + HOUR).expect("a valid delta");
+    board.on_expiry_response(name, &response, now + HOUR).expect("a valid delta");
     assert!(board.is_empty());
 }
 
@@ -81,8 +70,7 @@ fn delayed_response_does_not_revive_an_expired_value() {
 fn estimate_that_no_peer_knows_costs_few_queries_and_ends() {
     let (_, mut board, now) = after_correction();
     let peer = store("peer");
-    let queries: usize =
-        (0..3_600).map(|n| query(&mut board, &peer, true, now + Duration::from_secs(n))).sum();
+    let queries: usize = (0..3_600).map(|n| query(&mut board, &peer, now + Duration::from_secs(n))).sum();
     assert!(queries < 130, "{queries}");
     expire(&mut board, now + Limits::default().counters_us);
     assert!(board.estimates.is_empty());
@@ -146,7 +134,7 @@ fn random_clocks_neither_lose_nor_revive_values() {
                 3 => *store = empty(node, (step + 1) << 32),
                 4..7 => drop(repair(store, peer, now)),
                 7 => drop(repair(peer, store, now)),
-                8 => drop(query(store, peer, true, now)),
+                8 => drop(query(store, peer, now)),
                 _ => {
                     let key = key(&format!("k{step:02}"));
                     let ttl = [Duration::from_secs(30), HOUR * 10][rng.below(2) as usize];
@@ -161,7 +149,7 @@ fn random_clocks_neither_lose_nor_revive_values() {
         let (hub, boards) = stores.split_first_mut().expect("four stores");
         for board in boards {
             repair(board, hub, now);
-            query(board, hub, true, now);
+            query(board, hub, now);
             assert_unexpired(board, &written, seed, now);
             assert!(board.estimates.is_empty(), "seed {seed}");
             assert_eq!(board.version(), hub.version(), "seed {seed}");

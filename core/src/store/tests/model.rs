@@ -330,7 +330,7 @@ impl Attack {
                     message: Message::SyncRequest(request),
                 });
                 let peer = self.stores[other].writer().node.clone();
-                if let Some(query) = self.stores[node].expiry_query(&peer, self.leaves_out, self.now) {
+                if let Some(query) = self.stores[node].expiry_query(&peer, self.now) {
                     self.in_flight.push(Envelope {
                         from: node,
                         to: other,
@@ -418,7 +418,7 @@ impl Attack {
             Message::Page(delta) => {
                 let delta = round_trip(&delta);
                 let peer = self.stores[from].writer().node.clone();
-                let response = self.stores[to].on_expiry_response(&peer, &delta, true, self.now);
+                let response = self.stores[to].on_expiry_response(&peer, &delta, self.now);
                 if response.expect("a valid delta").is_none() {
                     self.stores[to].merge(delta, None, self.now).expect("a valid delta");
                 }
