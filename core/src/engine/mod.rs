@@ -64,6 +64,7 @@ pub use notice::Notice;
 pub use replication::readiness::{Readiness, ReplicationStall};
 pub use stats::{Stats, TrafficCounters};
 
+use crate::base::role::PeerRole;
 use crate::broadcast::Broadcast;
 use crate::config::{ConfigError, EngineConfig, FirstRound};
 use crate::engine::event::Event;
@@ -359,14 +360,25 @@ impl<S: State> Engine<S> {
         self.emit(Event::Stopped);
     }
 
-    /// Returns `true` if this node has no address and cannot be dialled.
-    fn is_client(&self) -> bool {
-        self.config.address.is_none()
+    /// Returns this node's role.
+    fn role(&self) -> PeerRole {
+        if self.config.address.is_some() {
+            PeerRole::Full
+        } else if self.is_outbound_only() {
+            PeerRole::OutboundOnly
+        } else {
+            PeerRole::BrowserClient
+        }
     }
 
-    /// Returns `true` if this node is a client node that is not outbound-only, such as a browser tab.
-    fn is_light_client(&self) -> bool {
-        self.is_client() && !self.is_outbound_only()
+    /// Returns the role that decides what a peer may do.
+    ///
+    /// A link can close while one of its frames is being handled, and its peer must not gain permissions by that.
+    fn role_of(&self, peer: &NodeId) -> PeerRole {
+        if let Some(role) = self.links.role(peer) {
+            return role;
+        }
+        self.members().member(peer).map_or(PeerRole::BrowserClient, Member::role)
     }
 
     fn emit_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {

@@ -187,7 +187,7 @@ impl<S: State> Engine<S> {
     }
 
     fn is_peer_handing_off(&self, id: &NodeId) -> bool {
-        self.membership.list().status(id) == Some(Status::Leaving) && !self.links.is_browser_client(id)
+        self.membership.list().status(id) == Some(Status::Leaving) && self.role_of(id).is_replica()
     }
 
     fn take_limiter_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {
@@ -224,7 +224,7 @@ impl<S: State> Engine<S> {
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<OutgoingMessage<S>> {
         let has_notes = self.state.uses_notes()
             && self.links.supports(id, wire::NOTES)
-            && !self.links.is_browser_client(id);
+            && self.role_of(id).exchanges_notes();
         let must_yield = self.must_yield_to_relay(id);
         let outbox = self.outboxes.get_mut(id)?;
         if purpose == Purpose::Eager {
@@ -447,7 +447,7 @@ impl<S: State> Engine<S> {
             frame = self.patch_digest(link, frame);
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
-        self.on_frame_queued(link, to, FrameClass::of(&numbered.message, cause, &extensions));
+        self.on_frame_queued(link, FrameClass::of(&numbered.message, cause, &extensions));
     }
 
     /// Reports a message that cannot be sent, and ends the exchange to which it belongs.

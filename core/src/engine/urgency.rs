@@ -1,7 +1,7 @@
 //! Classifies outgoing frames: those whose loss a client would notice, and those that must get a response.
 
 use crate::engine::Engine;
-use crate::id::{LinkId, NodeId};
+use crate::id::LinkId;
 use crate::state::State;
 use crate::transport::links::Link;
 use crate::wire::{Cause, Extensions, Message};
@@ -41,12 +41,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Records the class of the frame that was queued last.
-    pub(super) fn on_frame_queued(&mut self, id: LinkId, peer: &NodeId, class: FrameClass) {
-        // Only the node without an address can replace such a link, and it does so when a probe fails.
-        if self.is_client() || self.links.is_outbound_only(peer) {
+    pub(super) fn on_frame_queued(&mut self, id: LinkId, class: FrameClass) {
+        // A node without an address must replace its links itself, and does so when a probe fails.
+        if !self.role().is_diallable() {
             return;
         }
-        let Some(link) = self.links.get_mut(id).filter(|link| link.browser_peer.is_none()) else { return };
+        let Some(link) = self.links.get_mut(id).filter(|link| link.role().is_diallable()) else { return };
         if class.is_urgent {
             link.mark_last_frame_urgent();
         }

@@ -53,7 +53,7 @@ impl Membership {
         if is_trusted {
             self.death_reports.marked_down_while_partitioned.remove(&reported.id);
         }
-        let can_probe = !self.own().is_client() || self.own().hubs().contains(&reported.id);
+        let can_probe = self.own().role().may_suspect_members() || self.own().hubs().contains(&reported.id);
         if ours.is_none_or(|ours| !ours.status.is_active()) || !can_probe {
             return DeathReportVerdict::Believe;
         }

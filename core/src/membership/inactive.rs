@@ -7,13 +7,14 @@
 
 use super::list::Members;
 use super::member::{Member, Status};
+use crate::base::role::PeerRole;
 use crate::id::{Incarnation, NodeId};
 use crate::ordered::Map;
 use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// Time after which a leaving member, or a light client that is down, is marked as left. Much longer
+/// Time after which a leaving member, or a browser client that is down, is marked as left. Much longer
 /// than a handoff normally takes.
 const LEAVING_MAX: Duration = Duration::from_secs(10);
 
@@ -94,7 +95,7 @@ impl InactiveMembers {
                 }
                 Status::Leaving => Some(InactiveAction::Left(with_left_status(record))),
                 // A browser client cannot be dialled, so there is no reason to keep it as down.
-                Status::Down if record.is_light_client() => {
+                Status::Down if record.role() == PeerRole::BrowserClient => {
                     Some(InactiveAction::Left(with_left_status(record)))
                 }
                 _ => None,

@@ -83,7 +83,7 @@ struct MemberList {
     /// The hash of each of the `PARTS_MAX` buckets, computed like `live_members_hash`. Empty until the first
     /// record is added.
     bucket_hashes: Vec<u32>,
-    /// Hash of the records that are down, except those of light clients.
+    /// Hash of the records that are down, except those of browser clients.
     down_members_hash: u32,
     /// Hash of the accusers of all suspects, which the other hashes omit. It only helps a pool to find an equal list.
     accusers_hash: u64,
@@ -188,7 +188,7 @@ impl Members {
         self.0.live_members_hash
     }
 
-    /// Returns a hash of the members that are down, ignoring light clients. It is 0 if there are none.
+    /// Returns a hash of the members that are down, ignoring browser clients. It is 0 if there are none.
     pub(crate) fn down_members_hash(&self) -> u32 {
         self.0.down_members_hash
     }

@@ -3,6 +3,7 @@
 
 use super::metadata::{Metadata, Service, Tags};
 use crate::base::record;
+use crate::base::role::PeerRole;
 use crate::hash;
 use crate::id::{Address, Generation, Incarnation, NodeId};
 use crate::sort::sort;
@@ -140,9 +141,15 @@ impl Member {
         self.is_client() && self.metadata.tags.contains_key(OUTBOUND_ONLY_TAG)
     }
 
-    /// Returns `true` for a client node that is not outbound-only, such as a browser tab.
-    pub(crate) fn is_light_client(&self) -> bool {
-        self.is_client() && !self.is_outbound_only()
+    /// Returns the role that the record implies.
+    pub(crate) fn role(&self) -> PeerRole {
+        if !self.is_client() {
+            PeerRole::Full
+        } else if self.is_outbound_only() {
+            PeerRole::OutboundOnly
+        } else {
+            PeerRole::BrowserClient
+        }
     }
 
     /// Returns the members to which an outbound-only member keeps links.
@@ -160,9 +167,9 @@ impl Member {
         self.status.is_active() && !self.is_client()
     }
 
-    /// Returns `true` if the member is down and is not a light client, which would soon be marked as left.
+    /// Returns `true` if the member is down and is not a browser client, which would soon be marked as left.
     pub(crate) fn is_down_full_node(&self) -> bool {
-        self.status == Status::Down && !self.is_light_client()
+        self.status == Status::Down && self.role().is_replica()
     }
 
     /// Returns the merge of two records of the same member. The operation is commutative, associative and

@@ -51,7 +51,7 @@ impl Membership {
     /// Creates the state for the node `own`, which already knows the members in `list`.
     pub(crate) fn new(mut own: Member, mut list: Members, now: Instant) -> Self {
         let id = own.id.clone();
-        let metadata = OwnMetadata::new(!own.is_client());
+        let metadata = OwnMetadata::new(own.role().is_diallable());
         if let Some(before) = list.member(&id).filter(|before| before.precedence() > own.precedence()) {
             // Supersede the record of an earlier generation, which may say that this node is gone.
             own.incarnation = before.incarnation.next();
@@ -159,14 +159,14 @@ impl Membership {
 
     /// Returns the member to purge if the list is full and `record` is new.
     ///
-    /// This is the member that has been gone longest or, unless `record` is one itself, a light client.
+    /// This is the member that has been gone longest or, unless `record` is one itself, a browser client.
     pub(crate) fn eviction_candidate(&self, record: &Member) -> Option<NodeId> {
         if self.list.len() < MEMBERS_MAX || self.list.member(&record.id).is_some() {
             return None;
         }
         let oldest = self.inactive.longest_inactive().and_then(|id| self.list.member(id));
         let is_client = |member: &&Member| {
-            member.is_light_client() && !record.is_light_client() && member.id != self.own_id
+            !member.role().is_replica() && record.role().is_replica() && member.id != self.own_id
         };
         let gone = oldest.filter(|member| member.status.is_inactive());
         gone.or_else(|| self.list.iter().rfind(is_client)).map(|member| member.id.clone())

@@ -23,7 +23,7 @@ pub(crate) struct OwnMetadata {
     ttl_deadlines: Map<String, Instant>,
     /// When each instance whose health is down is deregistered, if its check requests that.
     deregistration_deadlines: Map<String, Instant>,
-    /// Whether this node may publish an instance list. A light client is limited to its member record.
+    /// Whether this node may publish an instance list. A browser client is limited to its member record.
     may_publish_instance_list: bool,
     /// Whether this node publishes an instance list. Once it does, it continues until it restarts.
     publishes_instance_list: bool,
@@ -34,7 +34,7 @@ impl OwnMetadata {
         Self { may_publish_instance_list: may_list, ..Self::default() }
     }
 
-    /// Lifts the limits of a light client.
+    /// Lifts the limits of a browser client.
     pub(crate) fn allow_instance_list(&mut self) {
         self.may_publish_instance_list = true;
     }

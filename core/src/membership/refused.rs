@@ -31,7 +31,7 @@ impl Membership {
     /// because something between the nodes is then the likely cause.
     pub(crate) fn is_refused_dial_crash_evidence(&self, id: &NodeId, config: &EngineConfig) -> bool {
         config.crash_detection.trusts_refused_connections(&config.tuning)
-            && !self.own().is_client()
+            && self.own().role().may_suspect_members()
             && self.list.is_active(id)
             && !self.detector.has_extended_timeout(id)
     }

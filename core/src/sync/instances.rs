@@ -186,7 +186,7 @@ impl InstanceLists {
             return Vec::new();
         }
         let known = members.iter().filter(|member| member.status.is_active()).filter(offers);
-        let known = known.filter(|member| !member.is_light_client());
+        let known = known.filter(|member| member.role().replicates_instance_lists());
         let known = known.map(|member| (&member.id, (member.generation, member.metadata.version)));
         let awaited = self.first_sync_target_versions.iter().map(|(node, target)| (node, *target));
         let all = known.chain(awaited).filter(|(node, _)| *node != peer).take(MEMBERS_MAX);
@@ -252,5 +252,5 @@ impl InstanceLists {
 pub(crate) fn publishes_instance_list(member: &Member) -> bool {
     version_has_instance_list(member.metadata.version)
         && member.metadata.generation == member.generation
-        && !member.is_light_client()
+        && member.role().replicates_instance_lists()
 }

@@ -9,6 +9,7 @@
 use super::flow::Flow;
 use super::health::LinkHealth;
 use super::segments::SegmentLimits;
+use crate::base::role::PeerRole;
 use crate::id::{Address, Generation, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
@@ -120,6 +121,17 @@ impl Link {
         }
     }
 
+    /// Returns the peer's role. An outbound-only peer has it only once the link is established.
+    pub(crate) fn role(&self) -> PeerRole {
+        if self.browser_peer.is_some() {
+            PeerRole::BrowserClient
+        } else if self.peer_feature_bits & wire::OUTBOUND_ONLY != 0 {
+            PeerRole::OutboundOnly
+        } else {
+            PeerRole::Full
+        }
+    }
+
     /// Returns `true` if the handshake is complete.
     pub(crate) fn is_established(&self) -> bool {
         self.peer().is_some()
@@ -156,7 +168,8 @@ struct PeerLinks {
     /// The values from the handshake on the preferred link.
     incarnation: Incarnation,
     feature_bits: u64,
-    is_browser_client: bool,
+    /// The role on the preferred link, unless any link belongs to a browser client.
+    role: PeerRole,
 }
 
 /// All links of a node.
@@ -196,9 +209,14 @@ impl Links {
         self.outbound_only_links.len() as u32
     }
 
+    /// Returns the role of a connected peer.
+    pub(crate) fn role(&self, peer: &NodeId) -> Option<PeerRole> {
+        Some(self.by_peer.get(peer)?.role)
+    }
+
     /// Returns `true` if the peer is connected and outbound-only.
     pub(crate) fn is_outbound_only(&self, peer: &NodeId) -> bool {
-        self.supports(peer, wire::OUTBOUND_ONLY)
+        self.role(peer) == Some(PeerRole::OutboundOnly)
     }
 
     /// Returns how long a connected peer has sent nothing.
@@ -367,11 +385,6 @@ impl Links {
         }
     }
 
-    /// Returns `true` if any link to the peer marks it as a browser client.
-    pub(crate) fn is_browser_client(&self, peer: &NodeId) -> bool {
-        self.by_peer.get(peer).is_some_and(|links| links.is_browser_client)
-    }
-
     /// Resets the link's idle timer.
     pub(crate) fn reset_idle_timer(&mut self, id: LinkId, now: Instant) {
         if let Some(link) = self.table.get_mut(&id) {
@@ -439,7 +452,7 @@ impl Links {
             link.peer_generation = generation;
             link.peer_feature_bits = features;
             self.pending_dials.remove(&id);
-            if features & wire::OUTBOUND_ONLY != 0 {
+            if link.role() == PeerRole::OutboundOnly {
                 self.outbound_only_links.insert(id);
             }
         }
@@ -457,20 +470,14 @@ impl Links {
         };
         sort_by(&mut ids, |a, b| rank(a).cmp(&rank(b)));
         let link = ids.first().and_then(|id| self.get(*id));
-        let Some(&Link { state: LinkState::Established { incarnation, .. }, peer_feature_bits, .. }) = link
-        else {
+        let Some(link @ &Link { state: LinkState::Established { incarnation, .. }, .. }) = link else {
             self.by_peer.remove(peer);
             return;
         };
-        let is_browser_client =
-            ids.iter().any(|id| self.get(*id).is_some_and(|link| link.browser_peer.is_some()));
-        let links = PeerLinks {
-            preferred: ids[0],
-            ids,
-            incarnation,
-            feature_bits: peer_feature_bits,
-            is_browser_client,
-        };
+        let has_browser_link = ids.iter().any(|id| self.browser_links.contains(id));
+        let role = if has_browser_link { PeerRole::BrowserClient } else { link.role() };
+        let links =
+            PeerLinks { preferred: ids[0], ids, incarnation, feature_bits: link.peer_feature_bits, role };
         self.by_peer.insert(peer.clone(), links);
     }
 
@@ -617,7 +624,7 @@ impl Links {
         let candidates = quiet.filter_map(|(id, link)| match &link.state {
             LinkState::Greeting => Some((CloseCode::Busy, link.last_used_at, *id)),
             LinkState::Established { peer, .. }
-                if link.peer_feature_bits & wire::OUTBOUND_ONLY == 0 && !is_neighbour(peer) =>
+                if link.role() != PeerRole::OutboundOnly && !is_neighbour(peer) =>
             {
                 Some((CloseCode::Idle, link.last_used_at, *id))
             }

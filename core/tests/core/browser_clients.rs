@@ -1,11 +1,14 @@
 //! Tests of browser clients, which may submit only their own writes and their own member record. Their writes
 //! replicate like those of any member, and their claims about other nodes are ignored.
 
-use crate::faulty_peer::{FaultyPeer, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
+use crate::faulty_peer::{
+    FaultyPeer, StoreMessage, assert_quiet, claim, key, news, readings, rumor, text, two_nodes,
+};
 use crate::net::{Net, address, client, config, id};
 use rumormill_core::store::SEQUENCE_MAX;
-use rumormill_core::wire::CloseReason;
-use rumormill_core::{CloseCode, Duration, Input, Status, Tuning};
+use rumormill_core::transport::CONTROL_FRAMES_MAX;
+use rumormill_core::wire::{self, CloseReason, Frame};
+use rumormill_core::{CloseCode, Codec, Duration, Input, Status, Tuning};
 use serde_json::json;
 
 #[test]
@@ -137,6 +140,29 @@ fn browser_client_claims_about_other_nodes_are_ignored() {
     }
     net.run_until("a and b agree", |net| readings(net, "a") == readings(net, "b"));
     assert_eq!(readings(&net, "a").len(), before.len() + 2, "later writes are not suppressed");
+}
+
+/// The client reads nothing. Its last frame completes a probe, whose reply closes the stalled link before the frame's message is
+/// handled.
+#[test]
+fn browser_client_gains_no_permissions_when_its_link_closes_during_a_frame() {
+    let mut net = two_nodes();
+    let end = net.browser_socket("a", "tab-1");
+    let link = end.1;
+    FaultyPeer::handshake(&mut net, end, "tab-1", None);
+    let mut messages = vec![json!("survey"); CONTROL_FRAMES_MAX];
+    messages.push(json!({"probe-request": {"target": "tab-1"}}));
+    messages.push(claim("b", &json!({"status": "left"})));
+    net.command("a", |engine, now| {
+        for (number, message) in (1..).zip(messages) {
+            assert!(engine.linked_peers().contains(&id("tab-1")));
+            let message: StoreMessage = serde_json::from_value(message).expect("a message");
+            let frame = wire::encode(&Frame { number, message }, Codec::Postcard);
+            engine.handle(Input::Received { link, frame }, now);
+        }
+        assert_eq!(engine.stats().closed(CloseCode::Stalled), 1);
+        assert_eq!(engine.members().status(&id("b")), Some(Status::Alive));
+    });
 }
 
 #[test]

@@ -28,7 +28,7 @@ impl<S: State> Engine<S> {
         self.links.on_received(id, now);
         self.resolve_probe(&peer);
         self.repairs.on_slow_delivery(&peer, now);
-        if !self.links.is_browser_client(&peer) {
+        if self.role_of(&peer).is_replica() {
             self.first_sync.on_slow_delivery(now);
             self.stall_detector.on_progress(now);
         }

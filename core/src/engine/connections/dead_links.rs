@@ -65,7 +65,7 @@ impl<S: State> Engine<S> {
             return false;
         }
         if link.health.has_stalled_early(link.last_received_at)
-            && link.browser_peer.is_none()
+            && link.role().is_replica()
             && let Some(peer) = link.peer().cloned()
         {
             self.shrink_segments(id);

@@ -3,6 +3,7 @@
 //! Name conflicts are resolved in `name_conflict` and `membership::refutation`.
 
 use crate::base::record::Record;
+use crate::base::role::PeerRole;
 use crate::config::BatchSize;
 use crate::engine::event::Event;
 use crate::engine::send::OutgoingMessage;
@@ -89,26 +90,9 @@ impl<S: State> Engine<S> {
     ) -> Result<(), CloseReason> {
         let own = self.membership.own().clone();
         let target = self.links.get(id).and_then(|link| link.target.clone());
+        let role = self.check_role(id, &hello)?;
+        let is_outbound_only = role == PeerRole::OutboundOnly;
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
-        let is_outbound_only = features & wire::OUTBOUND_ONLY != 0;
-        if is_outbound_only && address.is_some() {
-            return Err(CloseReason::new(CloseCode::Malformed, "an outbound-only node has no address"));
-        }
-        if let Some(name) = self.links.get(id).and_then(|link| link.browser_peer.as_ref()) {
-            if address.is_some() || is_outbound_only || peer != *name {
-                let reason = alloc::format!("this browser client must use the name '{name}' and no address");
-                return Err(CloseReason::new(CloseCode::NameTaken, reason));
-            }
-            if self.membership.list().member(&peer).is_some_and(|known| !known.is_light_client()) {
-                return Err(CloseReason::new(CloseCode::NameTaken, "the name belongs to a node"));
-            }
-            if self.is_linked_to_later_generation(&peer, generation, incarnation) {
-                return Err(CloseReason::new(
-                    CloseCode::NameTaken,
-                    "a node that started later has this name",
-                ));
-            }
-        }
         let mut greeting =
             Member { incarnation, ..Member::new(peer.clone(), generation, Status::Alive, address) };
         if is_outbound_only {
@@ -201,13 +185,38 @@ impl<S: State> Engine<S> {
         self.check_older_links(id, &peer, generation);
         self.announce_leave(&peer, self.now);
         self.broadcast.throttle.on_link_up(&peer, is_new);
-        let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
-        if !dialed && !has_own_limit && self.links.node_link_count() > self.total_links_max() {
+
+        if !dialed
+            && role.counts_towards_link_limit()
+            && self.links.node_link_count() > self.total_links_max()
+        {
             self.send_member_sample(self.links.preferred(&peer).unwrap_or(id), &peer);
             return Err(CloseReason::new(CloseCode::Busy, "too many links; connect to other members"));
         }
         self.outboxes.schedule_flush(&peer);
         Ok(())
+    }
+
+    /// Returns the role of the sender of `hello`, and checks that its name and address fit that role.
+    fn check_role(&self, id: LinkId, hello: &Hello) -> Result<PeerRole, CloseReason> {
+        let is_outbound_only = hello.features & wire::OUTBOUND_ONLY != 0;
+        if is_outbound_only && hello.address.is_some() {
+            return Err(CloseReason::new(CloseCode::Malformed, "an outbound-only node has no address"));
+        }
+        let Some(name) = self.links.get(id).and_then(|link| link.browser_peer.as_ref()) else {
+            return Ok(if is_outbound_only { PeerRole::OutboundOnly } else { PeerRole::Full });
+        };
+        if hello.address.is_some() || is_outbound_only || hello.node != *name {
+            let reason = alloc::format!("this browser client must use the name '{name}' and no address");
+            return Err(CloseReason::new(CloseCode::NameTaken, reason));
+        }
+        if self.members().member(name).is_some_and(|known| known.role() != PeerRole::BrowserClient) {
+            return Err(CloseReason::new(CloseCode::NameTaken, "the name belongs to a node"));
+        }
+        if self.is_linked_to_later_generation(name, hello.generation, hello.incarnation) {
+            return Err(CloseReason::new(CloseCode::NameTaken, "a node that started later has this name"));
+        }
+        Ok(PeerRole::BrowserClient)
     }
 
     /// Sends a random sample of members to a joining node, so that it can connect to them instead.
@@ -244,11 +253,11 @@ impl<S: State> Engine<S> {
         Err(CloseReason::new(CloseCode::Misdirected, reason))
     }
 
-    /// Makes the peer this node's relay, if this node is a light client and has no connected relay.
+    /// Makes the peer this node's relay, if this node is a browser client and has no connected relay.
     pub(in crate::engine) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
-        let is_active_client = self.lifecycle == Lifecycle::Running && self.is_light_client();
+        let is_active_client = self.lifecycle == Lifecycle::Running && self.role() == PeerRole::BrowserClient;
         if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
         {
             return;

@@ -135,7 +135,7 @@ impl<S: State> Engine<S> {
 
     /// Starts the periodic check when the first outbound-only member appears.
     pub(in crate::engine) fn start_outbound_only_checks(&mut self, member: &Member) {
-        if member.is_outbound_only() && !self.is_client() {
+        if member.is_outbound_only() && self.role().is_diallable() {
             self.hub.next_liveness_check_at.get_or_insert(self.now + self.config.tuning.probe_us);
         }
     }

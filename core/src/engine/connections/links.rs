@@ -83,12 +83,13 @@ impl<S: State> Engine<S> {
     ///
     /// If all nodes restart during a partition, the seeds are the only way for the two sides to reconnect.
     pub(in crate::engine) fn dial_seeds(&mut self, now: Instant) {
-        let alone = if self.is_client() {
-            self.links.peers().is_empty()
-        } else {
+        let is_diallable = self.role().is_diallable();
+        let alone = if is_diallable {
             self.membership.list().tree_count() <= 1
+        } else {
+            self.links.peers().is_empty()
         };
-        if self.lifecycle != Lifecycle::Running || (self.is_client() && !alone) {
+        if self.lifecycle != Lifecycle::Running || !(is_diallable || alone) {
             return;
         }
         let members = self.membership.list();
@@ -188,7 +189,7 @@ impl<S: State> Engine<S> {
         }
         let Some(link) = self.links.remove(id) else { return };
         let is_replaced = code == Some(CloseCode::NameTaken)
-            && link.browser_peer.is_none()
+            && link.role().may_report_on_members()
             && self.lifecycle == Lifecycle::Running
             && (!self.is_admitted_to_cluster
                 || self.membership.detector.was_recently_isolated(&self.config.tuning, now));
@@ -218,7 +219,7 @@ impl<S: State> Engine<S> {
         match (&peer, &link.state) {
             (Some(peer), LinkState::Established { .. }) => {
                 if !expected {
-                    if link.browser_peer.is_none() {
+                    if link.role().is_replica() {
                         self.probe_peers_after_link_break();
                     }
                     self.broadcast.on_link_down(peer);

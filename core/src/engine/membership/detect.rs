@@ -2,6 +2,7 @@
 //! timeouts into suspicions and `Down` records. `membership::partners` selects the members to probe in each
 //! round.
 
+use crate::base::role::PeerRole;
 use crate::config::INDIRECT_PROBES_MAX;
 use crate::engine::{Engine, Lifecycle};
 use crate::id::{Incarnation, NodeId};
@@ -225,7 +226,7 @@ impl<S: State> Engine<S> {
     /// Suspects a member, or confirms an existing suspicion. A client node never does so, because it reaches
     /// the cluster only through its relay.
     pub(in crate::engine) fn suspect_member(&mut self, id: &NodeId) {
-        if self.is_client() {
+        if !self.role().may_suspect_members() {
             return;
         }
         let Some(mut record) = self.membership.list().member(id).cloned() else { return };
@@ -255,7 +256,7 @@ impl<S: State> Engine<S> {
         }
         let has_asked =
             record.accusers.contains(&self.config.id) || self.membership.detector.has_probe_timed_out(id);
-        let can_ask = !record.is_light_client() || self.links.preferred(id).is_some();
+        let can_ask = record.role() != PeerRole::BrowserClient || self.links.preferred(id).is_some();
         if can_ask && !has_asked {
             self.probe_reported_down_member(record);
         } else {

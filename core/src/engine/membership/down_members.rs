@@ -84,8 +84,8 @@ impl<S: State> Engine<S> {
 
     pub(in crate::engine) fn exchanges_down_records(&self, peer: &NodeId) -> bool {
         self.lifecycle == Lifecycle::Running
-            && !self.is_light_client()
-            && !self.links.is_browser_client(peer)
+            && self.role().may_report_on_members()
+            && self.role_of(peer).may_report_on_members()
             && self.links.preferred(peer).is_some()
     }
 

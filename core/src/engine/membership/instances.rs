@@ -25,7 +25,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
         // The peer may have restarted since its last handshake.
         self.instance_lists.peers_with_list_support.remove(&peer.id);
-        if self.is_light_client() || peer.is_light_client() {
+        if !self.role().replicates_instance_lists() || !peer.role().replicates_instance_lists() {
             return;
         }
         if features & wire::INSTANCES != 0 {
@@ -54,8 +54,7 @@ impl<S: State> Engine<S> {
         fresh: &mut Vec<NodeId>,
     ) -> Map<NodeId, u64> {
         let mut patchable = Map::new();
-        // Light clients use only member records. A browser client therefore cannot change or request a list.
-        if self.is_light_client() || self.links.is_browser_client(from) {
+        if !self.role().replicates_instance_lists() || !self.role_of(from).replicates_instance_lists() {
             return patchable;
         }
         if let Some(Record(sync)) = &extensions.instances {
@@ -90,7 +89,7 @@ impl<S: State> Engine<S> {
         let known = self.instance_lists.version(&member);
         let metadata = Metadata { version: patch.version, ..Metadata::default() };
         let is_applicable = member.id != self.config.id
-            && !member.is_light_client()
+            && member.role().replicates_instance_lists()
             && patch.generation == member.generation
             && patch.version > known
             && version_has_instance_list(patch.version)
@@ -173,7 +172,7 @@ impl<S: State> Engine<S> {
     /// always if there is no such peer, it requests them from the members themselves.
     pub(in crate::engine) fn retry_instance_lists(&mut self) {
         let is_due = self.instance_lists.on_round(|peer| self.links.preferred(peer).is_some());
-        if !is_due || self.is_light_client() {
+        if !is_due || !self.role().replicates_instance_lists() {
             return;
         }
         let capable = &self.instance_lists.peers_with_list_support;
@@ -247,7 +246,7 @@ impl<S: State> Engine<S> {
         sync: Option<InstanceSync>,
         records: &[Record<MemberUpdate>],
     ) -> Option<InstanceSync> {
-        let offers = !self.is_light_client()
+        let offers = self.role().replicates_instance_lists()
             && records.iter().any(|Record(update)| publishes_instance_list(&update.member));
         if sync.is_none() && !offers {
             return None;

@@ -201,7 +201,7 @@ impl<S: State> Engine<S> {
                 matches!(&self.lifecycle, Lifecycle::HandingOff(handoff) if handoff.targets.contains(peer));
             return is_selected && member.status.is_active();
         }
-        member.is_in_tree() && !self.links.is_browser_client(peer)
+        member.is_in_tree() && self.role_of(peer).is_replica()
     }
 
     /// Adds connected outbound-only peers if no other target is active. They keep the data until they find another hub.

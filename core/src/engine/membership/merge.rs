@@ -113,7 +113,7 @@ impl<S: State> Engine<S> {
     /// A known peer that is joining also receives it, because it may have restarted without its data and with
     /// an additional join address.
     pub(in crate::engine) fn send_cluster_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
-        if self.is_light_client() || peer.is_light_client() {
+        if !self.role().is_replica() || !peer.role().is_replica() {
             return;
         }
         let is_known = self.membership.is_listed_or_purged(&peer.id)
@@ -153,7 +153,7 @@ impl<S: State> Engine<S> {
             self.on_cluster_origin(theirs, from);
         }
         if let Some(report) = &extensions.cluster_merge
-            && !self.links.is_browser_client(from)
+            && self.role_of(from).may_report_on_members()
         {
             self.report_cluster_merge(report);
         }
@@ -192,7 +192,7 @@ impl<S: State> Engine<S> {
         });
         for peer in self.links.peers() {
             if let Some(link) = self.links.preferred(&peer)
-                && !self.links.is_browser_client(&peer)
+                && self.role_of(&peer).may_report_on_members()
             {
                 let merge = Some(report.clone());
                 self.send_with_extensions(

@@ -1,6 +1,7 @@
 //! The periodic checks of members that may have failed or returned: suspects, lost and absent members, and browser clients
 //! without a relay.
 
+use crate::base::role::PeerRole;
 use crate::engine::Engine;
 use crate::id::NodeId;
 use crate::membership::member::Member;
@@ -50,7 +51,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Suspects light clients whose relay is gone, so that they find another relay or are marked as down.
+    /// Suspects browser clients whose relay is gone, so that they find another relay or are marked as down.
     ///
     /// The first member of the ring does this for inactive relays. Every node does it for disconnected
     /// clients that name it as their relay.
@@ -61,7 +62,7 @@ impl<S: State> Engine<S> {
         }
         let is_first = members.tree_position(&self.config.id) == Some(0);
         let is_orphaned = |member: &&Member| {
-            if !member.is_light_client()
+            if member.role() != PeerRole::BrowserClient
                 || !member.status.is_active()
                 || self.links.is_linked_or_dialling(&member.id)
             {

@@ -51,7 +51,7 @@ impl<S: State> Engine<S> {
                 && member.generation != hello.generation
         });
         let name = hello.node.clone();
-        let is_browser_client = self.links.get(link).is_some_and(|link| link.browser_peer.is_some());
+        let may_contest = self.links.get(link).is_none_or(|link| link.role().may_report_on_members());
         let is_contested = (has_name && hello.features & wire::JOINS != 0)
             || self.is_linked_to_later_generation(&name, hello.generation, hello.incarnation);
         // The probe would reach the claimant itself.
@@ -60,7 +60,7 @@ impl<S: State> Engine<S> {
             .preferred(&name)
             .and_then(|id| self.links.get(id))
             .is_some_and(|link| link.peer_generation == hello.generation);
-        if !is_contested || is_admitted || is_browser_client || name == self.config.id {
+        if !is_contested || is_admitted || !may_contest || name == self.config.id {
             return false;
         }
         if self.links.preferred(&name).is_some() {

@@ -34,7 +34,7 @@ impl<S: State> Engine<S> {
         let Some(member) = due else { return };
         self.dial(DialTarget::Peer(member.id.clone()), now);
         let mut peers = self.linked_gossip_partners();
-        peers.retain(|peer| !self.links.is_browser_client(peer));
+        peers.retain(|peer| self.role_of(peer).may_report_on_members());
         if let Some(peer) = peers.get(self.rng.below(peers.len() as u64) as usize) {
             // The query uses incarnation 0, so that it cannot supersede the peer's record of the member.
             self.send_purged_member_record(

@@ -42,7 +42,7 @@ impl<S: State> Engine<S> {
     /// Records that a dial failed, or reached another node.
     pub(in crate::engine) fn on_failed_dial(&mut self, id: &NodeId, now: Instant) {
         let Some(member) = self.membership.list().member(id) else { return };
-        if self.is_client() || self.is_overloaded() || member.status != Status::Alive {
+        if !self.role().is_diallable() || self.is_overloaded() || member.status != Status::Alive {
             return;
         }
         let first = FailedDials {
@@ -116,7 +116,7 @@ impl<S: State> Engine<S> {
 
     /// Announces all writes until a few reports have failed to arrive.
     pub(in crate::engine) fn start_announcing_all_writes(&mut self) {
-        if !self.is_client() {
+        if self.role().is_diallable() {
             self.broadcast.may_miss_members_until =
                 self.now + self.config.tuning.interval_us * (3 * REPORT_ROUNDS);
         }

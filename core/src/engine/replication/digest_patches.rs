@@ -60,7 +60,7 @@ impl<S: State> Engine<S> {
             link.digest_dictionary = Default::default();
             self.comparison_pause.end();
         }
-        if extensions.digest_patch.is_empty() || link.browser_peer.is_some() {
+        if extensions.digest_patch.is_empty() || !link.role().may_send_digest_patches() {
             return Ok(decoded);
         }
         let Some(digest) = link.digest_dictionary.decode(&extensions.digest_patch) else {

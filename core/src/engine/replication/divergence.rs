@@ -84,7 +84,7 @@ impl<S: State> Engine<S> {
     /// Records that a peer's `hash` differs from `own_hash`, and reports the peer if that cannot be repaired.
     pub(super) fn check_hash_for_divergence(&mut self, peer: &NodeId, hash: StateHash, own_hash: StateHash) {
         // A browser client is not trusted with other nodes' writes, so it may differ permanently.
-        if self.links.is_browser_client(peer) {
+        if !self.role_of(peer).may_forward_writes() {
             return;
         }
         let Some(incarnation) = self.links.incarnation(peer) else { return };

@@ -4,6 +4,7 @@
 //! Most responses are queued in the peer's outbox, and `send` transmits them.
 
 use crate::base::record::Record;
+use crate::base::role::PeerRole;
 use crate::broadcast::NEWS_MAX;
 use crate::config::Mode;
 use crate::engine::event::Event;
@@ -30,7 +31,7 @@ impl<S: State> Engine<S> {
     /// If all earlier links broke before this frame, this node's machine may have been restored from a
     /// snapshot. Its recent writes are then reconciled by anti-entropy instead of being broadcast.
     pub(in crate::engine) fn on_peer_activity(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
-        if self.links.is_browser_client(peer) {
+        if !self.role_of(peer).is_replica() {
             return;
         }
         let anew = self.links.is_first_message_since_break(link);
@@ -62,7 +63,7 @@ impl<S: State> Engine<S> {
             self.on_message_from(from, incarnation);
         }
         let before = self.outputs.len();
-        if extensions.has_undiallable_members && !self.links.is_browser_client(from) {
+        if extensions.has_undiallable_members && self.role_of(from).may_report_on_members() {
             self.start_announcing_all_writes();
         }
         if kind.has_sync_flag()
@@ -74,11 +75,8 @@ impl<S: State> Engine<S> {
         }
         if kind.is_payload() && self.state.uses_notes() {
             // A browser client must not be able to attribute its writes to another client.
-            self.state.on_notes(if self.links.is_browser_client(from) {
-                &[]
-            } else {
-                &extensions.delta_notes
-            });
+            let is_permitted = self.role_of(from).exchanges_notes();
+            self.state.on_notes(if is_permitted { &extensions.delta_notes } else { &[] });
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         self.on_ack_extensions(from, &extensions, now);
@@ -118,7 +116,7 @@ impl<S: State> Engine<S> {
             }
             Message::Summary { store, members, mode } => {
                 let ours = self.state.version().hash;
-                if store == Some(ours) && !self.links.is_browser_client(from) {
+                if store == Some(ours) && self.role_of(from).is_replica() {
                     self.on_in_sync(from, flag);
                     self.on_handoff_complete(from, now);
                 }
@@ -132,7 +130,7 @@ impl<S: State> Engine<S> {
                     }
                 }
                 if members == self.membership.list().hash() {
-                    if flag == SyncFlag::SYNCED && !self.links.is_browser_client(from) {
+                    if flag == SyncFlag::SYNCED && self.role_of(from).replicates_instance_lists() {
                         self.instance_lists.drop_targets_of_unknown_members(self.membership.list());
                     }
                     self.on_down_members_hash(from, extensions.down_members_hash);
@@ -144,7 +142,7 @@ impl<S: State> Engine<S> {
             }
             // A browser client cannot forward other nodes' writes, so an equal store hash does not show that
             // this node is up to date.
-            Message::InSync if self.links.is_browser_client(from) => {}
+            Message::InSync if !self.role_of(from).is_replica() => {}
             Message::InSync => {
                 self.repairs.on_empty_response(from);
                 self.on_in_sync(from, flag);
@@ -165,10 +163,10 @@ impl<S: State> Engine<S> {
                 return Ok(is_new);
             }
             Message::Members { mut records, compare } => {
-                if self.links.is_browser_client(from) {
+                if !self.role_of(from).may_report_on_members() {
                     // A browser client is trusted only with its own record.
                     records.retain(|Record(update)| {
-                        update.member.id == *from && update.member.is_light_client()
+                        update.member.id == *from && update.member.role() == PeerRole::BrowserClient
                     });
                 }
                 let is_impossible =
@@ -193,7 +191,7 @@ impl<S: State> Engine<S> {
                 return Ok(should_forward);
             }
             Message::ProbeRequest { target } => self.on_indirect_probe_request(from, target, now),
-            Message::ProbeReply { .. } if self.links.is_browser_client(from) => {}
+            Message::ProbeReply { .. } if !self.role_of(from).may_report_on_members() => {}
             Message::ProbeReply { target, heard } => self.on_indirect_probe_reply(from, &target, heard),
             // The sender may be leaving too. It would take a status response to mean that this node has
             // accepted its data.
@@ -239,7 +237,7 @@ impl<S: State> Engine<S> {
         }
         let is_alive = self.membership.list().status(peer) == Some(Status::Alive);
         // The peer keeps only one request of this node, so a query would replace that of a repair.
-        if is_alive && !self.links.is_browser_client(peer) && !self.repairs.awaits_response_from(peer, now) {
+        if is_alive && self.role_of(peer).is_replica() && !self.repairs.awaits_response_from(peer, now) {
             self.outbox(peer).is_expiry_query_pending = true;
         }
     }
@@ -288,7 +286,7 @@ impl<S: State> Engine<S> {
     }
 
     fn on_digest(&mut self, from: &NodeId, flag: SyncFlag, theirs: S::Digest, mode: Mode, now: Instant) {
-        if !self.links.is_browser_client(from) {
+        if self.role_of(from).is_replica() {
             self.state.on_compared(Some(&theirs));
             self.check_digest_for_divergence(from, &theirs);
         }
@@ -298,7 +296,7 @@ impl<S: State> Engine<S> {
             Comparison::Older => (false, true),
             Comparison::Conflict => (true, true),
         };
-        if older && !S::is_partial(&theirs) && !self.links.is_browser_client(from) {
+        if older && !S::is_partial(&theirs) && self.role_of(from).is_replica() {
             self.stall_detector.on_missing_writes(from, Some(&theirs), now);
         }
         if newer {
@@ -369,7 +367,7 @@ impl<S: State> Engine<S> {
             self.repairs.defer(from, None);
         } else {
             // While writes continue, no two stores may ever be equal, so the last batch also counts.
-            if is_page && merged.more.is_none() && !self.links.is_browser_client(from) {
+            if is_page && merged.more.is_none() && self.role_of(from).is_replica() {
                 self.caught_up_at = Some(now);
                 self.stall_detector.on_repaired(from);
             }
@@ -435,7 +433,7 @@ impl<S: State> Engine<S> {
             let generation = self.membership.list().member(from).map(|member| member.generation);
             Writer { node: from.clone(), generation: generation.unwrap_or_default() }
         };
-        let only = self.links.is_browser_client(from).then(writer);
+        let only = if self.role_of(from).may_forward_writes() { None } else { Some(writer()) };
         let merged = self.state.merge(delta, only.as_ref(), now).map_err(invalid_delta_refusal)?;
         self.report_clock_skew(&merged, from);
         Ok(merged)

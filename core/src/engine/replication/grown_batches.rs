@@ -38,7 +38,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn protect_against_blocked_downlink(&mut self, id: LinkId, now: Instant) {
         // The hubs of an outbound-only node ask each other, and one of them is the sender.
         if self.config.batch_size == BatchSize::Fixed
-            || self.is_client()
+            || !self.role().is_diallable()
             || self.lifecycle != Lifecycle::Running
         {
             return;

@@ -121,7 +121,7 @@ impl<S: State> Engine<S> {
             seeds: self.seed_responses(),
             may_miss_synced_peer: self.may_miss_synced_peer(),
             has_deficit: self.state.has_deficit(),
-            awaits_service_instances: !self.is_light_client()
+            awaits_service_instances: self.role().replicates_instance_lists()
                 && self.instance_lists.blocks_first_sync(self.members()),
             seen_write_count: self.state.version().writes,
         }
@@ -197,7 +197,7 @@ impl<S: State> Engine<S> {
         id: &'a NodeId,
         flag: SyncFlag,
     ) -> Option<SyncPeer<'a>> {
-        if self.links.is_browser_client(id) {
+        if !self.role_of(id).is_replica() {
             return None;
         }
         let is_leaving = matches!(self.members().status(id), Some(Status::Leaving | Status::Left));
