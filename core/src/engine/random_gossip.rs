@@ -17,7 +17,7 @@ use super::Engine;
 use crate::id::NodeId;
 use crate::sort::sort;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::wire::Cause;
 use alloc::vec::Vec;
 
@@ -53,9 +53,9 @@ impl<S: State> Engine<S> {
     /// Queues the first message of an exchange.
     pub(super) fn queue_round_summary(&mut self, peer: &NodeId) {
         // The first sync must be resumed even under a strategy without anti-entropy.
-        let includes_state_hash =
-            self.config.tuning.strategy.repairs() || self.first_sync.is_overdue(self.now);
-        self.outbox(peer).queue_summary(PendingSummary { includes_state_hash, cause: Cause::Round });
+        let compares_state = self.config.tuning.strategy.repairs() || self.first_sync.is_overdue(self.now);
+        let hashes = if compares_state { Hashes::All } else { Hashes::MembersOnly };
+        self.outbox(peer).queue_summary(hashes, Cause::Round);
     }
 
     /// Returns up to `count` distinct random active members other than this node.

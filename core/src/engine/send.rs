@@ -11,7 +11,7 @@ use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::sync::lists::take_records_for_frame;
-use crate::sync::{Outbox, PendingDelta, PendingSummary};
+use crate::sync::{Hashes, Outbox, PendingDelta};
 use crate::time::Instant;
 use crate::transport::flow::Flow;
 use crate::transport::limiter::Purpose;
@@ -78,8 +78,7 @@ impl<S: State> Engine<S> {
         let same = self.has_caught_up().then(|| self.state.version().hash);
         for id in self.repairs.take_deferred(same, now) {
             if self.links.preferred(&id).is_some() && !self.is_broadcast_rate_limited() {
-                self.outbox(&id)
-                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+                self.outbox(&id).queue_summary(Hashes::All, Cause::Missed);
             }
         }
         while let Some(id) = self.outboxes.unblock_next_peer(now) {
@@ -110,7 +109,7 @@ impl<S: State> Engine<S> {
         let pace = self.throttle_inputs();
         let Some(outbox) = self.outboxes.get_mut(id) else { return };
         if outbox.discard_on_overflow() {
-            outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
+            outbox.queue_summary(Hashes::All, Cause::Tree);
             self.stats.overflows += 1;
         }
         if self.is_exempt_from_limiter(id)
@@ -315,7 +314,7 @@ impl<S: State> Engine<S> {
         } else {
             Mode::PushPull
         };
-        let compares_state = summary.includes_state_hash && !must_yield;
+        let compares_state = summary.hashes == Hashes::All && !must_yield;
         let store = compares_state.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(OutgoingMessage::new(Message::Summary { store, members, mode }, summary.cause))
@@ -419,9 +418,7 @@ impl<S: State> Engine<S> {
         let would_block_link = state.flow.is_congested(self.now) && frame.len() > state.flow.window_bytes();
         if kind == MessageKind::Rumor && (frame.len() > bytes_max || (is_backlog && would_block_link)) {
             // Anti-entropy transfers these writes in batches instead.
-            return self
-                .outbox(to)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
+            return self.outbox(to).queue_summary(Hashes::All, Cause::Tree);
         }
         if frame.len() > bytes_max {
             let reason = alloc::format!(

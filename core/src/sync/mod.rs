@@ -16,6 +16,6 @@ pub(crate) mod stall;
 
 pub(crate) use first_sync::FirstSync;
 pub(crate) use instances::{InstanceListOutbox, InstanceLists, publishes_instance_list};
-pub(crate) use outbox::{Outbox, PendingDelta, PendingSummary};
+pub(crate) use outbox::{Hashes, Outbox, PendingDelta};
 pub(crate) use pending::Outboxes;
 pub(crate) use repair::Repairs;

@@ -17,11 +17,19 @@ use crate::wire::Cause;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+/// The hashes that a summary contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Hashes {
+    /// The peer compares the states and the member lists.
+    All,
+    /// The peer only responds, and compares the member lists.
+    MembersOnly,
+}
+
 /// A pending summary message.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PendingSummary {
-    /// Whether to include the state hash. Without it, the peer only responds and compares member lists.
-    pub(crate) includes_state_hash: bool,
+    pub(crate) hashes: Hashes,
     pub(crate) cause: Cause,
 }
 
@@ -118,10 +126,11 @@ impl<S: State> Outbox<S> {
     }
 
     /// Queues a summary. A summary with the state hash supersedes one without it.
-    pub(crate) fn queue_summary(&mut self, summary: PendingSummary) {
+    pub(crate) fn queue_summary(&mut self, hashes: Hashes, cause: Cause) {
+        let summary = PendingSummary { hashes, cause };
         self.summary_counts_as_probe |= summary.counts_as_probe();
         match &mut self.summary {
-            Some(waiting) if waiting.includes_state_hash || !summary.includes_state_hash => {}
+            Some(waiting) if waiting.hashes == Hashes::All || hashes == Hashes::MembersOnly => {}
             waiting => *waiting = Some(summary),
         }
     }

@@ -3,7 +3,7 @@
 //! It tracks the outboxes that have changed and those that are waiting for a rate-limiter token. All use of
 //! the rate limiter goes through this module.
 
-use super::outbox::{Outbox, PendingSummary};
+use super::outbox::{Hashes, Outbox};
 use crate::config::LimiterConfig;
 use crate::id::NodeId;
 use crate::ordered::{Map, Set};
@@ -78,7 +78,7 @@ impl<S: State> Outboxes<S> {
     pub(crate) fn replace_updates_with_summaries(&mut self) {
         for (id, outbox) in self.by_peer.iter_mut() {
             if outbox.drop_updates() {
-                outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+                outbox.queue_summary(Hashes::All, Cause::Missed);
                 self.peers_to_flush.insert(id.clone());
             }
         }
@@ -227,9 +227,7 @@ mod tests {
         let limit = LimiterConfig::Window { tokens: 1, period_us: Duration::from_secs(1), reserve: 0 };
         let mut pending = Outboxes::<Text>::new(limit, at(0));
         for name in ["b", "a", "c"] {
-            pending
-                .outbox(&id(name))
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Round });
+            pending.outbox(&id(name)).queue_summary(Hashes::All, Cause::Round);
         }
         assert_eq!(pending.next_peer_to_flush(), Some(id("a")), "peers are flushed in name order");
         assert!(pending.take_limiter_token(Purpose::Repair, at(0)));
@@ -251,7 +249,7 @@ mod tests {
     fn peer_waits_in_only_one_token_queue() {
         let mut pending = Outboxes::<Text>::new(LimiterConfig::default(), Instant::ZERO);
         let id = NodeId::new("a").expect("valid");
-        pending.outbox(&id).queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Round });
+        pending.outbox(&id).queue_summary(Hashes::All, Cause::Round);
         for purpose in [Purpose::Eager, Purpose::Repair, Purpose::Eager, Purpose::Repair] {
             assert!(pending.wait_for_token(&id, purpose));
             assert_eq!(pending.peers_awaiting_token.iter().map(VecDeque::len).sum::<usize>(), 1);

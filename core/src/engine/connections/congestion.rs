@@ -6,7 +6,7 @@ use crate::engine::Engine;
 use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::Instant;
 use crate::transport::flow::Flow;
 use crate::wire::{Cause, Extensions, Frame, Message};
@@ -76,8 +76,7 @@ impl<S: State> Engine<S> {
     /// Requests late receipts again, in case they were lost.
     pub(in crate::engine) fn request_late_receipts(&mut self, now: Instant) {
         for peer in self.links.peers_by_flow(&|flow| flow.is_receipt_late(now)) {
-            self.outbox(&peer)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Missed });
+            self.outbox(&peer).queue_summary(Hashes::MembersOnly, Cause::Missed);
         }
     }
 

@@ -12,7 +12,7 @@ use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::transport::flow::Flow;
 use crate::transport::links::{DialTarget, Link};
 use crate::wire::{self, Cause, CloseCode, CloseReason, Codec, Hello, Message, MessageKind, SyncFlag};
@@ -179,8 +179,7 @@ impl<S: State> Engine<S> {
         // down or left.
         let is_new = !was.is_some_and(Status::is_active);
         if dialed || (is_new && was.is_some()) {
-            self.outbox(&peer)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Join });
+            self.outbox(&peer).queue_summary(Hashes::All, Cause::Join);
         }
         self.check_older_links(id, &peer, generation);
         self.announce_leave(&peer, self.now);

@@ -9,7 +9,7 @@ use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
 use crate::ordered::Map;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::flow::LARGE_BATCH_BYTES;
 use crate::transport::links::DialTarget;
@@ -172,7 +172,7 @@ impl<S: State> Engine<S> {
 
     /// Starts a probe of an outbound-only member, and dials its hubs for the indirect probe.
     pub(in crate::engine) fn probe_outbound_only(&mut self, id: &NodeId) {
-        self.outbox(id).queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+        self.outbox(id).queue_summary(Hashes::MembersOnly, Cause::Silence);
         for hub in self.membership.list().member(id).map(Member::hubs).unwrap_or_default() {
             if hub != self.config.id
                 && self.membership.list().is_active(&hub)

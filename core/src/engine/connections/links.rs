@@ -9,7 +9,7 @@ use crate::id::{LinkId, NodeId};
 use crate::membership::DIAL_INTERVAL;
 use crate::membership::member::Member;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, LinkState};
 use crate::wire::{self, Cause, CloseCode, CloseReason, Codec, MessageKind};
@@ -274,8 +274,7 @@ impl<S: State> Engine<S> {
             let peers = self.links.peers();
             let (after, before): (Vec<_>, Vec<_>) = peers.iter().partition(|peer| **peer > self.config.id);
             for peer in after.into_iter().chain(before).take(PROBES_AFTER_BREAK) {
-                self.outbox(peer)
-                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Reconnect });
+                self.outbox(peer).queue_summary(Hashes::MembersOnly, Cause::Reconnect);
             }
         }
     }
@@ -311,8 +310,7 @@ impl<S: State> Engine<S> {
         if !can_dial && self.links.preferred(peer).is_none() {
             self.suspect_member(peer);
         } else if !expected {
-            self.outbox(peer)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
+            self.outbox(peer).queue_summary(Hashes::All, Cause::Reconnect);
         }
     }
 

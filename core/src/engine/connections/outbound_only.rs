@@ -15,7 +15,7 @@ use crate::hash::StateHash;
 use crate::id::{NODE_ID_BYTES_MAX, NodeId};
 use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, Link};
 use crate::transport::seeds::Seed;
@@ -163,8 +163,7 @@ impl<S: State> Engine<S> {
         }
         for hub in hubs.iter().take(self.config.tuning.fanout as usize) {
             if self.postpone_comparison_if_paused(hub) {
-                self.outbox(hub)
-                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Round });
+                self.outbox(hub).queue_summary(Hashes::MembersOnly, Cause::Round);
             } else {
                 self.queue_round_summary(hub);
             }
@@ -176,8 +175,7 @@ impl<S: State> Engine<S> {
         let Some(other) = self.connected_hubs().iter().find(|hub| *hub != late).cloned() else { return };
         let is_probed = self.pending_probes().any(|probe| *probe.id == other);
         if !is_probed {
-            self.outbox(&other)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+            self.outbox(&other).queue_summary(Hashes::MembersOnly, Cause::Silence);
         }
     }
 
@@ -265,8 +263,7 @@ impl<S: State> Engine<S> {
         {
             self.set_relay(relay);
             // The previous relay may have lost writes in either direction.
-            self.outbox(relay)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
+            self.outbox(relay).queue_summary(Hashes::All, Cause::Reconnect);
         }
         self.publish_hubs();
         self.queue_notice(Notice::HubsChanged { hubs });
@@ -296,8 +293,7 @@ impl<S: State> Engine<S> {
         // These probes also keep the mappings of NAT routers alive.
         for hub in uplinks.connected_hubs.clone() {
             if self.links.time_since_received(&hub, now) >= Some(silence_max) {
-                self.outbox(&hub)
-                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+                self.outbox(&hub).queue_summary(Hashes::MembersOnly, Cause::Silence);
             }
         }
         if self.connected_hubs().len() < HUBS {

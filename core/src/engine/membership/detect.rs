@@ -10,7 +10,7 @@ use crate::membership::detector::DetectorAction;
 use crate::membership::member::{ACCUSERS_MAX, Member, Status};
 use crate::membership::{CONFIRMERS, TRY_EVERY};
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
 use crate::wire::Cause;
@@ -32,9 +32,9 @@ impl<S: State> Engine<S> {
             match step {
                 // The probe itself may have been lost, so send the same request again.
                 DetectorAction::Ask(id) => {
-                    let store = self.config.tuning.strategy.repairs();
-                    self.outbox(&id)
-                        .queue_summary(PendingSummary { includes_state_hash: store, cause: Cause::Silence });
+                    let hashes =
+                        if self.config.tuning.strategy.repairs() { Hashes::All } else { Hashes::MembersOnly };
+                    self.outbox(&id).queue_summary(hashes, Cause::Silence);
                     self.probe_other_hub(&id);
                 }
                 DetectorAction::Help(id) => self.request_indirect_probes(&id),
@@ -185,8 +185,7 @@ impl<S: State> Engine<S> {
             && !self.membership.detector.has_failed_direct_probe(&target)
             && self.membership.detector.start_relayed_probe(&target, from, &self.config.tuning, now);
         if relayed {
-            self.outbox(&target)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Relay });
+            self.outbox(&target).queue_summary(Hashes::MembersOnly, Cause::Relay);
         } else {
             self.send_control(from, Message::ProbeReply { target, heard: is_alive }, Cause::Answer);
         }
@@ -211,8 +210,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn notify_and_probe_suspect(&mut self, id: &NodeId) {
         if self.links.preferred(id).is_some() && !self.skips_suspect_notification(id) {
             self.outbox(id).member_records.insert(id.clone(), Cause::Correction);
-            self.outbox(id)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+            self.outbox(id).queue_summary(Hashes::MembersOnly, Cause::Silence);
         }
     }
 
@@ -266,8 +264,7 @@ impl<S: State> Engine<S> {
 
     /// Probes a member to verify a report that it is down.
     pub(in crate::engine) fn probe_reported_down_member(&mut self, update: Member) {
-        self.outbox(&update.id)
-            .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+        self.outbox(&update.id).queue_summary(Hashes::MembersOnly, Cause::Silence);
         self.membership.begin_death_verification(update, self.now);
     }
 

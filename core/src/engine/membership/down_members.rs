@@ -14,7 +14,7 @@ use crate::id::NodeId;
 use crate::membership::{Member, Status};
 use crate::sort::sort_by;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::sync::lists::FRAME_BYTES;
 use crate::time::Duration;
 use crate::transport::limiter::Purpose;
@@ -50,8 +50,7 @@ impl<S: State> Engine<S> {
             }
         }
         if needs_summary {
-            self.outbox(from)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Answer });
+            self.outbox(from).queue_summary(Hashes::MembersOnly, Cause::Answer);
         }
         let records = self.down_records_for_frame();
         if records.is_empty() || self.send_down_records(from, records) {

@@ -27,7 +27,7 @@ use crate::id::NodeId;
 use crate::membership::member::{Member, Status};
 use crate::ordered::Set;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
 use crate::wire::{Cause, CloseCode};
@@ -232,7 +232,7 @@ impl<S: State> Engine<S> {
     fn request_handoff(&mut self, peer: &NodeId) {
         let outbox = self.outbox(peer);
         outbox.is_status_request_pending = true;
-        outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Leave });
+        outbox.queue_summary(Hashes::All, Cause::Leave);
     }
 
     /// Adds handoff targets up to the limits, and ends the handoff if none is left.

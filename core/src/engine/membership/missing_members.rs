@@ -6,7 +6,7 @@ use crate::engine::Engine;
 use crate::id::NodeId;
 use crate::membership::member::Member;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::Instant;
 use crate::transport::links::DialTarget;
 use crate::wire::Cause;
@@ -16,8 +16,7 @@ impl<S: State> Engine<S> {
     /// Probes a random sample of the suspects.
     pub(in crate::engine) fn probe_suspects(&mut self) {
         for id in self.membership.suspects_to_probe(&mut self.rng) {
-            self.outbox(&id)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+            self.outbox(&id).queue_summary(Hashes::MembersOnly, Cause::Silence);
         }
     }
 
@@ -46,8 +45,7 @@ impl<S: State> Engine<S> {
         }
         self.probed_lost_member = self.membership.pick_lost_member(self.stats.rounds, &mut self.rng);
         if let Some(id) = self.probed_lost_member.clone() {
-            self.outbox(&id)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Return });
+            self.outbox(&id).queue_summary(Hashes::All, Cause::Return);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::engine::send::OutgoingMessage;
 use crate::id::{Generation, Incarnation, LinkId, NodeId};
 use crate::membership::member::{Member, Status};
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::Instant;
 use crate::wire::{self, Cause, CloseCode, CloseReason, Hello, Message};
 use alloc::vec::Vec;
@@ -66,8 +66,7 @@ impl<S: State> Engine<S> {
         if self.links.preferred(&name).is_some() {
             self.send_control(&name, Message::ProbeRequest { target: name.clone() }, Cause::Greeting);
         } else {
-            self.outbox(&name)
-                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Greeting });
+            self.outbox(&name).queue_summary(Hashes::MembersOnly, Cause::Greeting);
         }
         let until = self.now + self.config.tuning.probe_us;
         // A node can arrive on several links, for example through a seed's name and a saved address.

@@ -10,7 +10,7 @@ use crate::id::{NodeId, Writer};
 use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::sync::acks::{ACKS_TIMEOUT, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
 use crate::time::{Duration, Instant};
 use crate::wire::{Cause, Extensions, WritePrefix};
@@ -232,10 +232,7 @@ impl<S: State> Engine<S> {
                         self.send_with_extensions(link, &peer, OutgoingMessage::empty(Cause::Answer), ack);
                     }
                     Some(AckResponse::Repair) => {
-                        self.outbox(&peer).queue_summary(PendingSummary {
-                            includes_state_hash: true,
-                            cause: Cause::Missed,
-                        });
+                        self.outbox(&peer).queue_summary(Hashes::All, Cause::Missed);
                     }
                     None => {}
                 }

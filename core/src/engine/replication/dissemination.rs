@@ -11,7 +11,7 @@ use crate::engine::{Engine, Lifecycle};
 use crate::id::NodeId;
 use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
-use crate::sync::PendingSummary;
+use crate::sync::Hashes;
 use crate::time::Instant;
 use crate::transport::links::{DialTarget, Links};
 use crate::wire::Cause;
@@ -99,8 +99,7 @@ impl<S: State> Engine<S> {
             self.broadcast.replace_unreachable_neighbour(&self.config.id, self.membership.list(), lost)
         {
             for id in added {
-                self.outbox(&id)
-                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
+                self.outbox(&id).queue_summary(Hashes::All, Cause::Reconnect);
             }
             self.dial_neighbours(now);
         }
@@ -145,8 +144,7 @@ impl<S: State> Engine<S> {
             // repair batch that may be lost.
             self.outbox(&peer).pending_digest_mode.get_or_insert(mode);
         } else {
-            self.outbox(&peer)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+            self.outbox(&peer).queue_summary(Hashes::All, Cause::Missed);
         }
     }
 
@@ -158,7 +156,7 @@ impl<S: State> Engine<S> {
             outbox.queue_update(news, None, now);
         }
         if !is_all {
-            outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+            outbox.queue_summary(Hashes::All, Cause::Missed);
         }
     }
 
@@ -189,8 +187,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn sync_with_neighbours(&mut self, from: Option<&NodeId>) {
         for target in self.router().neighbours() {
             if Some(&target) != from {
-                self.outbox(&target)
-                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
+                self.outbox(&target).queue_summary(Hashes::All, Cause::Tree);
             }
         }
     }
@@ -217,8 +214,7 @@ impl<S: State> Engine<S> {
                 let range = until.map(|until| AssignedRange { peer: target.clone(), range_end: until });
                 self.outbox(&target).queue_members(ids, patchable, range.as_ref());
             } else if self.links.preferred(&target).is_some() {
-                self.outbox(&target)
-                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Tree });
+                self.outbox(&target).queue_summary(Hashes::MembersOnly, Cause::Tree);
             }
         }
     }

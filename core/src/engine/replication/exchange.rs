@@ -16,7 +16,7 @@ use crate::membership::member::{AHEAD_MAX, Status};
 use crate::sort::sort;
 use crate::state::{Comparison, InvalidDelta, Merged, State};
 use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
-use crate::sync::{PendingDelta, PendingSummary};
+use crate::sync::{Hashes, PendingDelta};
 use crate::time::Instant;
 use crate::wire::{
     Cause, CloseCode, CloseReason, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, SyncFlag,
@@ -37,8 +37,7 @@ impl<S: State> Engine<S> {
         let anew = self.links.is_first_message_since_break(link);
         if self.state.on_heard(anew, now) {
             self.outboxes.replace_updates_with_summaries();
-            self.outbox(peer)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+            self.outbox(peer).queue_summary(Hashes::All, Cause::Missed);
         }
     }
 
@@ -224,8 +223,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn request_data_discarded_on_resume(&mut self, now: Instant) {
         if now >= self.frames_may_be_stale_until {
             for peer in core::mem::take(&mut self.peers_with_discarded_data) {
-                self.outbox(&peer)
-                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+                self.outbox(&peer).queue_summary(Hashes::All, Cause::Missed);
             }
         }
     }
@@ -309,8 +307,7 @@ impl<S: State> Engine<S> {
         if push && self.has_batch_in_flight(from) {
             // The digest is older than that batch, so a response would repeat it. Compare again once it has arrived.
             push = false;
-            self.outbox(from)
-                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+            self.outbox(from).queue_summary(Hashes::All, Cause::Missed);
         }
         if !older {
             self.on_caught_up_with_peer(from, flag);
