@@ -36,6 +36,7 @@ mod io;
 mod notice;
 mod preview;
 mod random_gossip;
+mod receive;
 mod rounds;
 mod save;
 mod send;

@@ -9,6 +9,7 @@ pub(super) mod members;
 pub(super) mod merge;
 pub(super) mod missing_members;
 pub(super) mod name_conflict;
+pub(super) mod records;
 pub(super) mod redial;
 pub(super) mod services;
 pub(super) mod undiallable;

@@ -6,9 +6,10 @@
 //! handles conflicts between two existing members, for example after a partition.
 
 use crate::base::record::Record;
-use crate::engine::Engine;
+use crate::engine::event::Event;
 use crate::engine::send::OutgoingMessage;
-use crate::id::{Generation, Incarnation, LinkId, NodeId};
+use crate::engine::{Engine, Lifecycle};
+use crate::id::{Address, Generation, Incarnation, LinkId, NodeId};
 use crate::membership::member::{Member, Status};
 use crate::state::State;
 use crate::sync::Hashes;
@@ -141,5 +142,43 @@ impl<S: State> Engine<S> {
         while let Some(due) = self.name_claimants.iter().find(|claimant| now >= claimant.admit_at) {
             self.admit_name_claimant(&due.hello.node.clone());
         }
+    }
+
+    /// Handles a handshake with this node's own name, from this node itself or from another live node.
+    /// Returns the reason for closing the link.
+    pub(in crate::engine) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> CloseReason {
+        let own = self.membership.own().clone();
+        if greeting.generation == own.generation && greeting.address == own.address {
+            if own.status == Status::Joining && self.seeds.are_all_self() {
+                self.merge_and_broadcast_member(Member { status: Status::Alive, ..own }, None);
+            }
+            return CloseReason::new(CloseCode::Myself, "a node dialled itself");
+        }
+        if self.lifecycle != Lifecycle::Running {
+            return CloseReason::new(
+                CloseCode::GoingAway,
+                "this node is leaving; its name will be free soon",
+            );
+        }
+        let Member { incarnation, generation, address, .. } = greeting;
+        // An admitted member keeps its name against a joining node. Otherwise the earlier generation wins.
+        let gives_up = match (self.is_admitted_to_cluster, features & wire::JOINS != 0) {
+            (true, true) => false,
+            (false, false) => true,
+            _ => (generation, &address) < (own.generation, &own.address),
+        };
+        if gives_up {
+            self.give_up_name(incarnation, address);
+        } else {
+            self.emit(Event::NameTaken { incarnation, address, kept: true });
+        }
+        let reason = alloc::format!("the name '{}' is taken; start this node with another --name", own.id);
+        CloseReason::new(CloseCode::NameTaken, reason)
+    }
+
+    pub(in crate::engine) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {
+        self.emit(Event::NameTaken { incarnation, address, kept: false });
+        // A peer would take `NameTaken` to refer to its own name.
+        self.stop(CloseCode::GoingAway, "the node is stopping, because another node has its name");
     }
 }
