@@ -105,84 +105,133 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Sends a peer's pending messages, as far as its link and the rate limiter allow.
     fn flush_peer(&mut self, id: &NodeId, now: Instant) {
-        let pace = self.throttle_inputs();
-        let Some(outbox) = self.outboxes.get_mut(id) else { return };
-        if outbox.discard_on_overflow() {
+        self.replace_overflow_with_summary(id);
+        self.send_exempt_ack_request(id, now);
+        if !self.is_ready_to_flush(id) {
+            return;
+        }
+        let Some(link) = self.links.preferred(id) else { return self.dial_or_discard(id, now) };
+        if self.waits_for_member_record_batch(id, now) {
+            return;
+        }
+        self.send_pending_status_request(id);
+        while let Some(purpose) = self.next_purpose(id)
+            && self.has_room_on_link(link, id, purpose, now)
+            && self.pass_rate_limiter(id, purpose, now)
+        {
+            self.start_probe_timeout(id, now);
+            self.send_next(link, id, purpose, now);
+        }
+    }
+
+    /// Leaves the updates of an outbox that has overflowed to anti-entropy.
+    fn replace_overflow_with_summary(&mut self, id: &NodeId) {
+        if let Some(outbox) = self.outboxes.get_mut(id)
+            && outbox.discard_on_overflow()
+        {
             outbox.queue_summary(Hashes::All, Cause::Tree);
             self.stats.overflows += 1;
         }
+    }
+
+    /// Sends the request for an acknowledgement, together with the pending updates, if it needs no token.
+    fn send_exempt_ack_request(&mut self, id: &NodeId, now: Instant) {
         if self.is_exempt_from_limiter(id)
             && let Some(link) = self.links.preferred(id)
             && self.links.get(link).is_some_and(|link| !link.is_busy())
         {
             self.send_next(link, id, Purpose::Eager, now);
         }
-        let is_peer_leaving = self.is_peer_handing_off(id);
+    }
+
+    /// Returns `true` if the outbox has messages, and is not waiting for a token that all of them need.
+    fn is_ready_to_flush(&self, id: &NodeId) -> bool {
+        let Some(outbox) = self.outboxes.get(id) else { return false };
+        let awaits_token =
+            outbox.awaited_limiter_token() == Some(Purpose::Repair) && !self.is_peer_handing_off(id);
+        !outbox.is_empty() && !awaits_token
+    }
+
+    /// Dials a peer that has no link, or discards its messages if they do not justify a dial.
+    fn dial_or_discard(&mut self, id: &NodeId, now: Instant) {
+        if self.membership.list().member(id).is_some_and(Member::is_outbound_only) {
+            // The peer cannot be dialled, but its hubs may complete the probe.
+            self.start_probe_timeout(id, now);
+            return self.outboxes.clear(id);
+        }
+        let is_running_site = self.is_outbound_only() && self.lifecycle == Lifecycle::Running;
         let Some(outbox) = self.outboxes.get_mut(id) else { return };
-        let awaits_token = outbox.awaited_limiter_token() == Some(Purpose::Repair) && !is_peer_leaving;
-        if outbox.is_empty() || awaits_token {
-            return;
+        if is_running_site && !outbox.is_ack_request_pending {
+            // An outbound-only node dials only hubs, acknowledgers and handoff targets.
+            return outbox.clear();
         }
-        let Some(link) = self.links.preferred(id) else {
-            let is_linked = self.links.is_linked_or_dialling(id);
-            if self.membership.list().member(id).is_some_and(Member::is_outbound_only) {
-                // The peer cannot be dialled, but its hubs may complete the probe.
-                self.start_or_pause_probe_timeout(id, true, now);
-                return self.outboxes.clear(id);
-            }
-            if self.uplinks.is_some()
-                && self.lifecycle == Lifecycle::Running
-                && !outbox.is_ack_request_pending
-            {
-                // An outbound-only node dials only hubs, acknowledgers and handoff targets.
-                return outbox.clear();
-            }
-            if !is_linked && outbox.has_only_member_updates() {
-                // Do not dial only to forward member records. They may be outdated once the link is up, and
-                // the comparison of member lists delivers them anyway.
-                outbox.member_records.clear();
-                return self.broadcast.throttle.schedule_neighbour_dials();
-            }
-            let possible = is_linked || self.dial(DialTarget::Peer(id.clone()), now);
-            return self.start_or_pause_probe_timeout(id, possible, now);
-        };
-        if outbox.has_only_member_updates()
+        let is_dialling = self.links.is_linked_or_dialling(id);
+        if !is_dialling && outbox.has_only_member_updates() {
+            // Do not dial only to forward member records. They may be outdated once the link is up, and
+            // the comparison of member lists delivers them anyway.
+            outbox.member_records.clear();
+            return self.broadcast.throttle.schedule_neighbour_dials();
+        }
+        if is_dialling || self.dial(DialTarget::Peer(id.clone()), now) {
+            self.start_probe_timeout(id, now);
+        } else {
+            self.pause_probe_timeout(id, now);
+        }
+    }
+
+    /// Returns `true` if only broadcasts of member records are pending, and the throttle is collecting them into a batch.
+    fn waits_for_member_record_batch(&mut self, id: &NodeId, now: Instant) -> bool {
+        self.outboxes.get(id).is_some_and(Outbox::has_only_member_updates)
             && self.lifecycle == Lifecycle::Running
-            && !self.broadcast.throttle.may_send_member_records(id, pace, now)
+            && !self.broadcast.throttle.may_send_member_records(id, self.throttle_inputs(), now)
+    }
+
+    fn send_pending_status_request(&mut self, id: &NodeId) {
+        if let Some(outbox) = self.outboxes.get_mut(id)
+            && core::mem::take(&mut outbox.is_status_request_pending)
         {
-            return;
-        }
-        if core::mem::take(&mut outbox.is_status_request_pending) {
             self.send_control(id, Message::Survey, Cause::Survey);
         }
-        loop {
-            let Some(outbox) = self.outboxes.get(id) else { return };
-            let purpose = match (outbox.needs_repair_token(), outbox.needs_eager_token()) {
-                (true, _) => Purpose::Repair,
-                (false, true) if outbox.awaited_limiter_token().is_none() => Purpose::Eager,
-                _ => return,
-            };
-            if self.links.get(link).is_none_or(|link| link.is_busy()) {
-                return self.start_or_pause_probe_timeout(id, true, now);
-            }
-            if purpose == Purpose::Eager && self.links.flow(id).is_some_and(Flow::is_window_full) {
-                return;
-            }
-            // A handoff has a deadline, so neither of its two sides waits for tokens.
-            let is_handoff =
-                self.lifecycle != Lifecycle::Running || (is_peer_leaving && purpose == Purpose::Repair);
-            if !is_handoff && !self.take_limiter_token(id, purpose, now) {
-                self.start_or_pause_probe_timeout(id, false, now);
-                if self.outboxes.wait_for_token(id, purpose) {
-                    self.stats.throttled += 1;
-                    self.emit(Event::Throttled { to: id.clone(), purpose });
-                }
-                return;
-            }
-            self.start_or_pause_probe_timeout(id, true, now);
-            self.send_next(link, id, purpose, now);
+    }
+
+    /// Returns the kind of token that the next message needs, or `None` if no message is ready. Anti-entropy goes first.
+    fn next_purpose(&self, id: &NodeId) -> Option<Purpose> {
+        let outbox = self.outboxes.get(id)?;
+        if outbox.needs_repair_token() {
+            Some(Purpose::Repair)
+        } else if outbox.needs_eager_token() && outbox.awaited_limiter_token().is_none() {
+            Some(Purpose::Eager)
+        } else {
+            None
         }
+    }
+
+    /// Returns `true` if the link's queue, and for data also its flow control window, can take another message.
+    fn has_room_on_link(&mut self, link: LinkId, id: &NodeId, purpose: Purpose, now: Instant) -> bool {
+        if self.links.get(link).is_none_or(|link| link.is_busy()) {
+            // A peer that does not read must fail its probe.
+            self.start_probe_timeout(id, now);
+            return false;
+        }
+        purpose == Purpose::Repair || !self.links.flow(id).is_some_and(Flow::is_window_full)
+    }
+
+    /// Takes a token for the next message. If there is none, makes the outbox wait for one and returns `false`.
+    fn pass_rate_limiter(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> bool {
+        // A handoff has a deadline, so neither of its two sides waits for tokens.
+        let is_handoff = self.lifecycle != Lifecycle::Running
+            || (purpose == Purpose::Repair && self.is_peer_handing_off(id));
+        if is_handoff || self.take_limiter_token(id, purpose, now) {
+            return true;
+        }
+        self.pause_probe_timeout(id, now);
+        if self.outboxes.wait_for_token(id, purpose) {
+            self.stats.throttled += 1;
+            self.emit(Event::Throttled { to: id.clone(), purpose });
+        }
+        false
     }
 
     fn is_peer_handing_off(&self, id: &NodeId) -> bool {
@@ -208,14 +257,20 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Starts the probe timeout at the first attempt to send a probe. Pauses it while this node has no token
-    /// or no room for a link, since the member cannot respond then.
-    fn start_or_pause_probe_timeout(&mut self, id: &NodeId, possible: bool, now: Instant) {
-        let is_probe = self.outboxes.get(id).is_some_and(Outbox::has_pending_probe);
-        if is_probe && !possible {
-            self.membership.detector.on_probe_blocked(id, now);
-        } else if is_probe && self.membership.list().is_active(id) {
+    /// Starts the timeout of a pending probe, at the first attempt to send it.
+    fn start_probe_timeout(&mut self, id: &NodeId, now: Instant) {
+        if self.outboxes.get(id).is_some_and(Outbox::has_pending_probe)
+            && self.membership.list().is_active(id)
+        {
             self.membership.detector.on_probe_sent(id, &self.config.tuning, now);
+        }
+    }
+
+    /// Pauses the timeout of a pending probe while this node has no token or no room for a link, since the member cannot
+    /// respond then.
+    fn pause_probe_timeout(&mut self, id: &NodeId, now: Instant) {
+        if self.outboxes.get(id).is_some_and(Outbox::has_pending_probe) {
+            self.membership.detector.on_probe_blocked(id, now);
         }
     }
 

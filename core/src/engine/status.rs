@@ -6,7 +6,7 @@ use crate::membership::Member;
 use crate::ordered::Set;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::wire::StatusReport;
+use crate::wire::{Cause, Message, StatusReport};
 use alloc::collections::BTreeMap;
 
 impl<S: State> Engine<S> {
@@ -104,6 +104,24 @@ impl<S: State> Engine<S> {
         self.advance_time(now);
         for id in self.membership.next_status_request_targets(count) {
             self.outbox(&id).is_status_request_pending = true;
+        }
+    }
+
+    /// Responds to a status request, unless this node is leaving. The sender may be leaving too, and would take a response
+    /// to mean that this node has accepted its data.
+    pub(super) fn on_status_request(&mut self, from: &NodeId, now: Instant) {
+        if self.lifecycle == Lifecycle::Running {
+            self.send_control(from, Message::Report(self.report(now)), Cause::Answer);
+        }
+    }
+
+    pub(super) fn on_status_report(&mut self, from: &NodeId, report: StatusReport, now: Instant) {
+        self.mark_handoff_target_responsive(from);
+        if report.store == self.state.version().hash {
+            self.on_handoff_complete(from, now);
+        }
+        if self.membership.list().is_active(from) {
+            self.status_reports.insert(from.clone(), (now, report));
         }
     }
 }

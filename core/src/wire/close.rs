@@ -153,4 +153,9 @@ impl CloseReason {
         }
         Self { code, reason }
     }
+
+    /// Returns the reason for a message with too many or impossible items.
+    pub(crate) fn exceeds_limits() -> Self {
+        Self::new(CloseCode::Malformed, "the message exceeds the protocol's limits")
+    }
 }

@@ -16,7 +16,6 @@ use crate::sort::sort_by;
 use crate::state::State;
 use crate::sync::Hashes;
 use crate::sync::lists::FRAME_BYTES;
-use crate::time::Duration;
 use crate::transport::limiter::Purpose;
 use crate::wire::{self, Cause, DownRecords, Extensions, MemberUpdate, Message};
 use alloc::vec::Vec;
@@ -150,8 +149,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let is_newer = ours.is_none_or(|ours| record.precedence() > ours.precedence());
-        let inactive_for = Duration::from_secs(u64::from(update.gone_s));
-        if self.membership.is_obsolete_record(record, inactive_for, &self.config.tuning, self.now) {
+        if self.is_obsolete_update(update) {
             return;
         }
         self.merge_member(record.clone());

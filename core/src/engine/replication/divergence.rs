@@ -82,12 +82,7 @@ impl Divergence {
 
 impl<S: State> Engine<S> {
     /// Records that a peer's `hash` differs from `own_hash`, and reports the peer if that cannot be repaired.
-    pub(in crate::engine) fn check_hash_for_divergence(
-        &mut self,
-        peer: &NodeId,
-        hash: StateHash,
-        own_hash: StateHash,
-    ) {
+    pub(super) fn check_hash_for_divergence(&mut self, peer: &NodeId, hash: StateHash, own_hash: StateHash) {
         // A browser client is not trusted with other nodes' writes, so it may differ permanently.
         if !self.role_of(peer).may_forward_writes() {
             return;

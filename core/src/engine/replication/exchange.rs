@@ -21,6 +21,55 @@ use crate::wire::{
 use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
+    /// Merges a rumor, and forwards its new writes up to the member `until`. Returns `true` if there were any.
+    pub(in crate::engine) fn on_rumor(
+        &mut self,
+        from: &NodeId,
+        delta: S::Delta,
+        until: Option<&NodeId>,
+        now: Instant,
+    ) -> Result<bool, CloseReason> {
+        let merged = self.merge(delta, from, now)?;
+        let is_new = merged.news.is_some();
+        self.broadcast_new_writes(merged.news, until, Some(from), now);
+        if self.broadcast.on_rumor(from, is_new, now) {
+            self.send_control(from, Message::Prune, Cause::Duplicate);
+        }
+        self.emit_changes(merged.changes, Some(from));
+        Ok(is_new)
+    }
+
+    /// Responds to a summary with this hash of the peer's state.
+    pub(in crate::engine) fn on_state_hash(
+        &mut self,
+        from: &NodeId,
+        flag: SyncFlag,
+        hash: Option<StateHash>,
+        mode: Mode,
+        now: Instant,
+    ) {
+        // Without a hash, the summary is only a probe.
+        let Some(hash) = hash else { return self.send_control(from, Message::Deferred, Cause::Answer) };
+        let ours = self.state.version().hash;
+        if hash != ours {
+            self.check_hash_for_divergence(from, hash, ours);
+            return self.on_state_hash_mismatch(from, hash, mode, now);
+        }
+        if self.role_of(from).is_replica() {
+            self.on_equal_state(from, flag);
+            self.on_handoff_complete(from, now);
+        }
+        self.send_control(from, Message::InSync, Cause::Answer);
+    }
+
+    /// Handles the response that a peer's state is equal to this node's.
+    pub(in crate::engine) fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
+        if self.role_of(from).is_replica() {
+            self.repairs.on_empty_response(from);
+            self.on_equal_state(from, flag);
+        }
+    }
+
     /// Requests the data that was discarded after the process was suspended. The request waits until
     /// discarding has ended, because the response would otherwise be discarded too.
     pub(in crate::engine) fn request_data_discarded_on_resume(&mut self, now: Instant) {
@@ -44,20 +93,14 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a peer's state is equal to this node's.
-    pub(in crate::engine) fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
+    fn on_equal_state(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
         self.divergence.forget(from);
         self.on_caught_up_with_peer(from, flag);
     }
 
     /// Responds to a summary whose state hash differs from this node's.
-    pub(in crate::engine) fn on_state_hash_mismatch(
-        &mut self,
-        from: &NodeId,
-        hash: StateHash,
-        mode: Mode,
-        now: Instant,
-    ) {
+    fn on_state_hash_mismatch(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
         if self.must_yield_to_relay(from) {
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
@@ -236,7 +279,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges a delta, and reports writes whose timestamps are too far in the future.
-    pub(in crate::engine) fn merge(
+    fn merge(
         &mut self,
         delta: S::Delta,
         from: &NodeId,
@@ -259,6 +302,6 @@ impl<S: State> Engine<S> {
     }
 }
 
-pub(in crate::engine) fn invalid_delta_refusal(invalid: InvalidDelta) -> CloseReason {
+fn invalid_delta_refusal(invalid: InvalidDelta) -> CloseReason {
     CloseReason::new(CloseCode::Malformed, invalid.0)
 }
