@@ -80,7 +80,7 @@ use crate::sync::{FirstSync, InstanceLists, Outboxes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::Links;
 use crate::transport::seeds::Seeds;
-use crate::wire::{CloseCode, CloseReason, Message, StatusReport};
+use crate::wire::{CloseCode, CloseReason, Message, ReceivedFrame, StatusReport};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use membership::leave::{HandoffTarget, Lifecycle};
@@ -396,3 +396,6 @@ impl<S: State> Engine<S> {
 
 /// The message type of an engine with state `S`.
 type MessageOf<S> = Message<<S as State>::Digest, <S as State>::Delta>;
+
+/// The type of the frames that an engine with state `S` receives.
+type FrameOf<S> = ReceivedFrame<<S as State>::Digest, <S as State>::Delta>;

@@ -16,7 +16,7 @@ use crate::time::Instant;
 use crate::transport::flow::Flow;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::DialTarget;
-use crate::wire::{self, Cause, Codec, Extensions, Frame, InstanceSync, Message, MessageKind};
+use crate::wire::{self, Cause, Codec, Extensions, Frame, Message, MessageKind, Signal};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -29,13 +29,10 @@ pub(super) struct OutgoingMessage<S: State> {
     pub(super) cause: Cause,
     /// The number of writes in the message.
     write_count: usize,
-    /// The end of the ring range to which the recipient must forward the contents.
-    forwarding_range_end: Option<NodeId>,
     /// Whether the message requests an acknowledgement.
     requests_ack: bool,
-    pub(super) instances: Option<InstanceSync>,
-    /// The state's notes on the message's delta.
-    delta_notes: Vec<u8>,
+    /// The extensions that depend on the message's contents. The others are added when it is sent.
+    pub(super) extensions: Extensions,
     /// Whether flow control waits for the receipt, if the message requests one.
     awaits_receipt: bool,
 }
@@ -46,22 +43,22 @@ impl<S: State> OutgoingMessage<S> {
             message,
             cause,
             write_count: 0,
-            forwarding_range_end: None,
             requests_ack: false,
-            instances: None,
-            delta_notes: Vec::new(),
+            extensions: Extensions::default(),
             awaits_receipt: true,
         }
     }
 
-    /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
-    pub(super) fn empty(cause: Cause) -> Self {
-        Self::new(Message::Members { records: Vec::new(), compare: None }, cause)
+    pub(super) fn signal(signal: Signal, cause: Cause) -> Self {
+        Self { extensions: signal.into_extensions(), ..Self::new(Message::empty(), cause) }
     }
 
     /// Returns the message that tests a link. Its loss must not count as congestion, which would delay failure detection.
     pub(super) fn link_check() -> Self {
-        Self { awaits_receipt: false, ..Self::empty(Cause::Receipt) }
+        let mut check = Self::new(Message::empty(), Cause::Receipt);
+        check.extensions.requests_receipt = true;
+        check.awaits_receipt = false;
+        check
     }
 }
 
@@ -276,90 +273,69 @@ impl<S: State> Engine<S> {
 
     /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<OutgoingMessage<S>> {
-        let has_notes = self.state.uses_notes()
-            && self.links.supports(id, wire::NOTES)
-            && self.role_of(id).exchanges_notes();
-        let must_yield = self.must_yield_to_relay(id);
-        let outbox = self.outboxes.get_mut(id)?;
         if purpose == Purpose::Eager {
-            let requests_ack = core::mem::take(&mut outbox.is_ack_request_pending);
-            if let Some((news, until)) = outbox.take_updates(now) {
-                let notes = if has_notes { self.state.notes(&news.delta, None) } else { Vec::new() };
-                let rumor = OutgoingMessage::new(Message::Rumor { delta: news.delta }, Cause::Tree);
-                return Some(OutgoingMessage {
-                    write_count: news.writes.len(),
-                    forwarding_range_end: until,
-                    requests_ack,
-                    delta_notes: notes,
-                    ..rumor
-                });
-            }
-            if requests_ack {
-                return Some(OutgoingMessage { requests_ack, ..OutgoingMessage::empty(Cause::Tree) });
-            }
-            if !outbox.writes_to_announce.is_empty() {
-                let writes = core::mem::take(&mut outbox.writes_to_announce);
-                return Some(OutgoingMessage::new(Message::Announce { writes }, Cause::News));
-            }
-            if core::mem::take(&mut outbox.must_report_rumor_loss) {
-                return Some(OutgoingMessage::new(
-                    Message::Announce { writes: Default::default() },
-                    Cause::Missed,
-                ));
-            }
-        } else {
-            if !outbox.member_records.is_empty()
-                || outbox.member_list_step.is_some()
-                || outbox.instances.has_request_or_response()
-            {
-                return self.next_members_message(id);
-            }
-            if !outbox.writes_to_request.is_empty() {
-                let writes = core::mem::take(&mut outbox.writes_to_request);
-                return Some(OutgoingMessage::new(Message::Graft { writes }, Cause::Missed));
-            }
-            if let Some(mode) = outbox.pending_digest_mode.take() {
-                if must_yield {
-                    self.repairs.on_peer_lost(id);
-                    return None;
-                }
-                let digest = self.state.brief_digest(None);
-                return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
-            }
-            if core::mem::take(&mut outbox.is_expiry_query_pending) {
-                let digest = self.state.expiry_query(id, now)?;
-                return Some(OutgoingMessage::new(
-                    Message::Digest { digest, mode: Mode::Push },
-                    Cause::Missed,
-                ));
-            }
+            return self.next_broadcast_message(id, now).or_else(|| self.next_exchange_message(id, now));
         }
-        if let Some(PendingDelta { peer_digest, push, pull }) = outbox.delta.take() {
-            if !push {
-                let digest = self.state.brief_digest(Some(&peer_digest));
-                return Some(OutgoingMessage::new(
-                    Message::Digest { digest, mode: Mode::PushPull },
-                    Cause::Answer,
-                ));
+        let outbox = self.outboxes.get_mut(id)?;
+        if !outbox.member_records.is_empty()
+            || outbox.member_list_step.is_some()
+            || outbox.instances.has_request_or_response()
+        {
+            return self.next_members_message(id);
+        }
+        if !outbox.writes_to_request.is_empty() {
+            let writes = core::mem::take(&mut outbox.writes_to_request);
+            return Some(OutgoingMessage::new(Message::Graft { writes }, Cause::Missed));
+        }
+        if let Some(mode) = outbox.pending_digest_mode.take() {
+            if self.must_yield_to_relay(id) {
+                self.repairs.on_peer_lost(id);
+                return None;
             }
-            let window_bytes = self.links.flow(id).map_or(usize::MAX, Flow::window_bytes);
-            let part = self.state.grown_delta(&peer_digest, self.grown_batch_bytes(id), window_bytes, now);
-            let notes = match &part {
-                Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&peer_digest))),
-                _ => None,
-            };
-            let digest = if pull || part.is_none() {
-                Some(Record(self.state.brief_digest(Some(&peer_digest))))
-            } else {
-                None
-            };
-            let writes = part.as_ref().map_or(0, |part| part.writes.len());
-            let delta = part.map(|part| part.delta);
+            let digest = self.state.brief_digest(None);
+            return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
+        }
+        if core::mem::take(&mut outbox.is_expiry_query_pending) {
+            let digest = self.state.expiry_query(id, now)?;
+            return Some(OutgoingMessage::new(Message::Digest { digest, mode: Mode::Push }, Cause::Missed));
+        }
+        self.next_exchange_message(id, now)
+    }
+
+    /// Builds the pending rumor, request for an acknowledgement or announcement.
+    fn next_broadcast_message(&mut self, id: &NodeId, now: Instant) -> Option<OutgoingMessage<S>> {
+        let outbox = self.outboxes.get_mut(id)?;
+        let requests_ack = core::mem::take(&mut outbox.is_ack_request_pending);
+        if let Some((news, until)) = outbox.take_updates(now) {
+            let notes = self.notes_for(id, &news.delta, None);
+            let mut rumor = OutgoingMessage::new(Message::Rumor { delta: news.delta }, Cause::Tree);
+            rumor.write_count = news.writes.len();
+            rumor.requests_ack = requests_ack;
+            rumor.extensions.forwarding_range_end = until;
+            rumor.extensions.delta_notes = notes;
+            return Some(rumor);
+        }
+        if requests_ack {
             return Some(OutgoingMessage {
-                write_count: writes,
-                delta_notes: notes.unwrap_or_default(),
-                ..OutgoingMessage::new(Message::Delta { delta, digest }, Cause::Answer)
+                requests_ack,
+                ..OutgoingMessage::new(Message::empty(), Cause::Tree)
             });
+        }
+        if !outbox.writes_to_announce.is_empty() {
+            let writes = core::mem::take(&mut outbox.writes_to_announce);
+            return Some(OutgoingMessage::new(Message::Announce { writes }, Cause::News));
+        }
+        if core::mem::take(&mut outbox.must_report_rumor_loss) {
+            return Some(OutgoingMessage::new(Message::Announce { writes: Vec::new() }, Cause::Missed));
+        }
+        None
+    }
+
+    /// Builds the pending response to the peer's digest, or else the pending summary.
+    fn next_exchange_message(&mut self, id: &NodeId, now: Instant) -> Option<OutgoingMessage<S>> {
+        let outbox = self.outboxes.get_mut(id)?;
+        if let Some(pending) = outbox.delta.take() {
+            return Some(self.respond_to_digest(id, pending, now));
         }
         let summary = outbox.take_summary()?;
         let is_round = matches!(summary.cause, Cause::Round | Cause::Silence);
@@ -369,10 +345,53 @@ impl<S: State> Engine<S> {
         } else {
             Mode::PushPull
         };
-        let compares_state = summary.hashes == Hashes::All && !must_yield;
+        let compares_state = summary.hashes == Hashes::All && !self.must_yield_to_relay(id);
         let store = compares_state.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(OutgoingMessage::new(Message::Summary { store, members, mode }, summary.cause))
+    }
+
+    /// Builds a message with the writes that the peer is missing, with this node's digest, or with both.
+    fn respond_to_digest(
+        &mut self,
+        id: &NodeId,
+        pending: PendingDelta<S>,
+        now: Instant,
+    ) -> OutgoingMessage<S> {
+        let PendingDelta { peer_digest, push, pull } = pending;
+        if !push {
+            let digest = self.state.brief_digest(Some(&peer_digest));
+            return OutgoingMessage::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer);
+        }
+        let window_bytes = self.links.flow(id).map_or(usize::MAX, Flow::window_bytes);
+        let part = self.state.grown_delta(&peer_digest, self.grown_batch_bytes(id), window_bytes, now);
+        let notes = match &part {
+            Some(part) => self.notes_for(id, &part.delta, Some(&peer_digest)),
+            None => Vec::new(),
+        };
+        let digest = if pull || part.is_none() {
+            Some(Record(self.state.brief_digest(Some(&peer_digest))))
+        } else {
+            None
+        };
+        let write_count = part.as_ref().map_or(0, |part| part.writes.len());
+        let delta = part.map(|part| part.delta);
+        let mut response = OutgoingMessage::new(Message::Delta { delta, digest }, Cause::Answer);
+        response.write_count = write_count;
+        response.extensions.delta_notes = notes;
+        response
+    }
+
+    /// Returns the state's notes on a delta, if the peer uses and may receive them.
+    fn notes_for(&mut self, id: &NodeId, delta: &S::Delta, peer_digest: Option<&S::Digest>) -> Vec<u8> {
+        if self.state.uses_notes()
+            && self.links.supports(id, wire::NOTES)
+            && self.role_of(id).exchanges_notes()
+        {
+            self.state.notes(delta, peer_digest)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Builds a message with the pending member records and the next step of the list comparison.
@@ -393,37 +412,16 @@ impl<S: State> Engine<S> {
         let outbox = self.outboxes.get_mut(id)?;
         outbox.member_forwarding_range_end = if pending.is_empty() { None } else { until.clone() };
         outbox.member_records = pending;
-        Some(OutgoingMessage {
-            forwarding_range_end: until,
-            instances,
-            ..OutgoingMessage::new(Message::Members { records, compare }, cause)
-        })
+        let mut next = OutgoingMessage::new(Message::Members { records, compare }, cause);
+        next.extensions.forwarding_range_end = until;
+        next.extensions.instances = instances;
+        Some(next)
     }
 
+    /// Completes a message's extensions, encodes it and passes it to the link.
     pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: OutgoingMessage<S>) {
-        self.send_with_extensions(link, to, next, Extensions::default());
-    }
-
-    /// Sends a message with the fields in `extra`, in addition to the usual extensions.
-    pub(super) fn send_with_extensions(
-        &mut self,
-        link: LinkId,
-        to: &NodeId,
-        next: OutgoingMessage<S>,
-        extra: Extensions,
-    ) {
-        let OutgoingMessage {
-            message,
-            cause,
-            write_count,
-            forwarding_range_end,
-            requests_ack,
-            instances,
-            delta_notes,
-            awaits_receipt,
-        } = next;
-        let instances = instances.map(Record);
-        let mut extensions = Extensions { forwarding_range_end, instances, delta_notes, ..extra };
+        let OutgoingMessage { message, cause, write_count, requests_ack, mut extensions, awaits_receipt } =
+            next;
         if requests_ack {
             self.attach_ack_request(to, &mut extensions);
         }

@@ -24,7 +24,7 @@ impl FrameClass {
         // A digest does not count, because its response is a batch, which can take long.
         let is_probe = matches!(message, Message::Summary { .. } | Message::ProbeRequest { .. });
         Self {
-            is_urgent: is_broadcast || requests_ack || extensions.ack.is_some(),
+            is_urgent: is_broadcast || requests_ack || extensions.has_ack(),
             expects_response: is_probe || requests_ack || extensions.requests_receipt,
         }
     }

@@ -4,9 +4,10 @@
 //! frame's size, plus a few megabytes.
 
 use super::close::{CloseCode, CloseReason};
-#[cfg(feature = "json")]
-use super::message::Message;
-use super::message::{Extensions, FRAME_BYTES_MAX, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
+use super::message::{
+    Extensions, FRAME_BYTES_MAX, Frame, Hello, Message, MessageKind, VERSION, VERSION_OLDEST,
+};
+use super::signal::Signal;
 use crate::base::record;
 use alloc::string::String;
 use bytes::Bytes;
@@ -97,8 +98,7 @@ pub(crate) fn encode_with_extensions<D: Serialize, X: Serialize>(
 struct JsonFrame<M, T> {
     number: u64,
     message: M,
-    /// The frame's optional extension fields. The JSON name is `delivery`, because release 0.1.1 used that
-    /// name.
+    /// The frame's optional extension fields.
     #[serde(default, rename = "delivery")]
     extensions: T,
 }
@@ -188,17 +188,31 @@ where
     D: DeserializeOwned,
     X: DeserializeOwned,
 {
-    Ok(decode_with_extensions(bytes, codec)?.map(|(frame, _)| frame))
+    Ok(decode_with_extensions(bytes, codec)?
+        .map(|ReceivedFrame { number, message, .. }| Frame { number, message }))
 }
 
-/// A frame and its extensions.
-pub(crate) type Extended<D, X> = (Frame<D, X>, Extensions);
+/// A decoded frame with its extensions.
+pub(crate) struct ReceivedFrame<D, X> {
+    pub(crate) number: u64,
+    pub(crate) message: Message<D, X>,
+    /// Set if `message` is empty and only carries this signal.
+    pub(crate) signal: Option<Signal>,
+    pub(crate) extensions: Extensions,
+}
+
+impl<D, X> ReceivedFrame<D, X> {
+    fn new(number: u64, message: Message<D, X>, mut extensions: Extensions) -> Self {
+        let signal = Signal::take(&message, &mut extensions);
+        Self { number, message, signal, extensions }
+    }
+}
 
 /// Like [`decode_frame`], but also returns the extensions.
 pub(crate) fn decode_with_extensions<D, X>(
     bytes: &[u8],
     codec: Codec,
-) -> Result<Option<Extended<D, X>>, CloseReason>
+) -> Result<Option<ReceivedFrame<D, X>>, CloseReason>
 where
     D: DeserializeOwned,
     X: DeserializeOwned,
@@ -222,12 +236,12 @@ where
             }
             let (message, extensions) = record::decode_with_trailer(&[&[kind], rest].concat())
                 .map_err(|error| malformed(alloc::format!("failed to decode a message: {error}")))?;
-            Ok(Some((Frame { number, message }, extensions)))
+            Ok(Some(ReceivedFrame::new(number, message, extensions)))
         }
         #[cfg(feature = "json")]
         Codec::Json => match serde_json::from_slice::<JsonFrame<Message<D, X>, Extensions>>(bytes) {
             Ok(JsonFrame { number, message, extensions }) => {
-                Ok(Some((Frame { number, message }, extensions)))
+                Ok(Some(ReceivedFrame::new(number, message, extensions)))
             }
             Err(_) if has_unknown_message_type(bytes) => Ok(None),
             Err(error) => Err(malformed(alloc::format!("failed to decode a frame: {error}"))),

@@ -126,13 +126,14 @@ pub struct Frame<D, X> {
     pub message: Message<D, X>,
 }
 
-/// Optional fields that follow the message in a frame. All additions to the protocol go here, because
-/// [`Message`] is a released public type and cannot gain variants or fields.
+/// Optional fields that follow the message in a frame.
 ///
-/// A receiver skips the fields that it does not know, and release 0.1.0 skips all of these fields. Append new
-/// fields at the end. Their default (zero, `None` or empty) must mean "absent", because the binary encoding
-/// omits trailing zeros. To add a new kind of message, attach a field to an empty [`Message::Members`], and
-/// send it only to peers whose [`Hello`] has the matching feature bit.
+/// The fields without a comment encode a [`Signal`](super::Signal), and only that type uses them. The others add to the message.
+///
+/// The binary encoding is positional, and a receiver skips the trailing fields that it does not know. Append new
+/// fields at the end. Their default (zero, `None` or empty) must mean "absent", because the encoding omits trailing
+/// zeros. Give a new kind of message its own type at the end of [`Message`], and send it only to peers whose [`Hello`]
+/// has a matching feature bit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extensions {
     /// In range-based broadcast, the end of the range of members to which the receiver must forward the
@@ -141,7 +142,7 @@ pub(crate) struct Extensions {
     pub(crate) forwarding_range_end: Option<NodeId>,
     /// Always 0. The field remains because the binary encoding is positional.
     #[serde(rename = "tree_s", default)]
-    pub(crate) unused_tree_seconds: u8,
+    pub(super) unused_tree_seconds: u8,
     /// The sender's progress in its first sync. Set on `Summary`, `InSync`, `Digest` and `Delta` messages.
     #[serde(rename = "sync", default)]
     pub(crate) first_sync_flag: SyncFlag,
@@ -149,20 +150,15 @@ pub(crate) struct Extensions {
     /// `Delta` messages.
     #[serde(rename = "deficit", default)]
     pub(crate) encoded_missing_writes: Vec<u8>,
-    /// Identifies the cluster that the sender's data comes from, so that an accidental merge of two clusters
-    /// can be detected. Sent once, directly after the handshake.
     #[serde(default)]
-    pub(crate) origin: Option<ClusterOrigin>,
-    /// A report that two separate clusters have become connected. The receiver emits a notice and forwards
-    /// the report.
+    pub(super) origin: Option<ClusterOrigin>,
     #[serde(rename = "merge", default)]
-    pub(crate) cluster_merge: Option<ClusterMergeReport>,
-    /// A request to respond with `ack` when the receiver has these writes of the sender.
+    pub(super) cluster_merge: Option<ClusterMergeReport>,
+    /// A request to respond with a `Signal::Ack` when the receiver has these writes of the sender.
     #[serde(default)]
     pub(crate) ack_request: Option<WritePrefix>,
-    /// The writes of the receiver that the sender has.
     #[serde(default)]
-    pub(crate) ack: Option<WritePrefix>,
+    pub(super) ack: Option<WritePrefix>,
     /// Replicates instance lists. Set on `Members` messages.
     #[serde(default)]
     pub(crate) instances: Option<Record<InstanceSync>>,
@@ -172,9 +168,8 @@ pub(crate) struct Extensions {
     /// The writes of other writers that the receiver must also have before it responds to `ack_request`.
     #[serde(default)]
     pub(crate) ack_dependencies: Option<DependencyRequest>,
-    /// The revision of the `ack_dependencies` that the sender has satisfied. Set together with `ack`.
     #[serde(rename = "ack_revision", default)]
-    pub(crate) acked_dependency_revision: u64,
+    pub(super) acked_dependency_revision: u64,
     /// The hash of the sender's `Down` records, or 0 if it has none. Set on `Summary` messages.
     #[serde(rename = "down_hash", default)]
     pub(crate) down_members_hash: u32,
@@ -185,21 +180,24 @@ pub(crate) struct Extensions {
     /// Whether the sender cannot dial some live members. Set on `Announce` messages. See `engine::undiallable`.
     #[serde(rename = "has_gaps", default)]
     pub(crate) has_undiallable_members: bool,
-    /// A request to respond with `receipt` immediately. See `transport::flow`.
+    /// A request to respond with a `Signal::Receipt` immediately. See `transport::flow`.
     #[serde(default)]
     pub(crate) requests_receipt: bool,
-    /// The number of the frame that requested this receipt, or 0.
     #[serde(default)]
-    pub(crate) receipt: u64,
-    /// Sent by an outbound-only node after the handshake.
+    pub(super) receipt: u64,
     #[serde(default)]
-    pub(crate) site: Option<Record<SiteDetails>>,
-    /// A `Digest` frame, which replaces the empty `Members` frame that carries it. See `engine::digest_patches`.
+    pub(super) site: Option<Record<SiteDetails>>,
     #[serde(default)]
-    pub(crate) digest_patch: Vec<u8>,
-    /// Whether the sender could not apply a `digest_patch`. The receiver must empty its dictionary.
+    pub(super) digest_patch: Vec<u8>,
     #[serde(default)]
-    pub(crate) rejects_digest_patch: bool,
+    pub(super) rejects_digest_patch: bool,
+}
+
+impl Extensions {
+    /// Returns `true` if the extensions encode a `Signal::Ack`.
+    pub(crate) fn has_ack(&self) -> bool {
+        self.ack.is_some()
+    }
 }
 
 /// The properties of an outbound-only node that are not in its member record.
@@ -552,6 +550,11 @@ impl fmt::Display for MessageKind {
 }
 
 impl<D, X> Message<D, X> {
+    /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
+    pub(crate) fn empty() -> Self {
+        Self::Members { records: Vec::new(), compare: None }
+    }
+
     /// Returns the message's kind.
     pub fn kind(&self) -> MessageKind {
         match self {

@@ -9,13 +9,14 @@ mod codec;
 mod instances;
 mod message;
 mod patch;
+mod signal;
 
 pub use close::{CloseCode, CloseReason};
 pub use codec::Codec;
 #[doc(hidden)]
 pub use codec::decode_cluster_fingerprint;
 pub(crate) use codec::{
-    Extended, decode_with_extensions, encode_hello_with_fingerprint, encode_unknown_message,
+    ReceivedFrame, decode_with_extensions, encode_hello_with_fingerprint, encode_unknown_message,
     encode_with_extensions, encode_with_unknown_field,
 };
 #[doc(hidden)]
@@ -29,3 +30,4 @@ pub(crate) use message::{
 #[doc(hidden)]
 pub use message::{Compare, Frame, Hello, MemberUpdate, Message, REQUIRED_FEATURES, update_bytes_max};
 pub(crate) use patch::{PATCHED_BYTES_MAX, PatchDictionary};
+pub(crate) use signal::Signal;

@@ -2,14 +2,14 @@
 //! behind data on a congested link, and prevents a second transfer of data that is in flight.
 
 use crate::config::BatchSize;
-use crate::engine::Engine;
 use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, FrameOf};
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::sync::Hashes;
 use crate::time::Instant;
 use crate::transport::flow::Flow;
-use crate::wire::{Cause, Extensions, Frame, Message};
+use crate::wire::{Cause, MessageKind, Signal};
 
 impl<S: State> Engine<S> {
     /// Reports that a frame is arriving slowly, which shows that the link is alive.
@@ -32,44 +32,52 @@ impl<S: State> Engine<S> {
             self.first_sync.on_slow_delivery(now);
             self.stall_detector.on_progress(now);
         }
-        self.send_message(id, &peer, OutgoingMessage::empty(Cause::Receipt));
+        self.send_message(id, &peer, OutgoingMessage::signal(Signal::KeepAlive, Cause::Receipt));
         self.protect_against_blocked_downlink(id, now);
     }
 
-    /// Updates flow control with a received frame. A receipt precedes any other response to that frame.
-    pub(in crate::engine) fn update_flow(
-        &mut self,
-        id: LinkId,
-        peer: &NodeId,
-        (frame, extensions): &(Frame<S::Digest, S::Delta>, Extensions),
-        bytes: usize,
-    ) {
+    /// Records that a frame has arrived completely.
+    pub(in crate::engine) fn record_arrival(&mut self, id: LinkId, kind: MessageKind, bytes: usize) {
         let Some(link) = self.links.get_mut(id) else { return };
-        self.hub.on_frame(frame.message.kind(), bytes, self.now);
+        self.hub.on_frame(kind, bytes, self.now);
         link.flow.slow_frame_since = None;
         if link.flow.is_receipt_late(self.now) {
             link.flow.on_late_delivery(self.now);
             link.flow.ignored_since.get_or_insert(self.now);
         }
-        let is_keep_alive = matches!(&frame.message, Message::Members { records, compare: None } if records.is_empty())
-            && *extensions == Extensions::default();
-        if is_keep_alive || extensions.receipt != 0 {
+    }
+
+    /// Records that the peer is receiving this node's data.
+    pub(in crate::engine) fn on_keep_alive(&mut self, id: LinkId) {
+        if let Some(link) = self.links.get_mut(id) {
             link.flow.on_progress(self.now);
         }
+    }
+
+    pub(in crate::engine) fn on_receipt(&mut self, id: LinkId, peer: &NodeId, frame_number: u64) {
+        let Some(link) = self.links.get_mut(id) else { return };
+        link.flow.on_progress(self.now);
+        link.flow.on_receipt(frame_number, self.now);
+        self.outboxes.schedule_flush(peer);
+    }
+
+    /// Confirms a frame if it requests that, or if data has been arriving for a while. The receipt must precede any other
+    /// response to that frame.
+    pub(in crate::engine) fn send_receipt_if_needed(
+        &mut self,
+        id: LinkId,
+        peer: &NodeId,
+        frame: &FrameOf<S>,
+        bytes: usize,
+    ) {
+        let Some(link) = self.links.get_mut(id) else { return };
         let needs_keep_alive =
             frame.message.kind().is_payload() && link.flow.on_payload(bytes as u64, self.now);
-        if extensions.receipt != 0 {
-            link.flow.on_receipt(extensions.receipt, self.now);
-            self.outboxes.schedule_flush(peer);
-        }
-        if needs_keep_alive || extensions.requests_receipt {
+        if needs_keep_alive || frame.extensions.requests_receipt {
+            let mut receipt = OutgoingMessage::signal(Signal::Receipt(frame.number), Cause::Receipt);
             // A keep-alive requests a receipt too, whose delay shows whether more data is queued.
-            let response = Extensions {
-                receipt: frame.number,
-                requests_receipt: needs_keep_alive,
-                ..Extensions::default()
-            };
-            self.send_with_extensions(id, peer, OutgoingMessage::empty(Cause::Receipt), response);
+            receipt.extensions.requests_receipt = needs_keep_alive;
+            self.send_message(id, peer, receipt);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::transport::health::LinkVerdict;
 use crate::transport::links::{DialTarget, Link};
-use crate::wire::{CloseCode, CloseReason, Extensions};
+use crate::wire::{CloseCode, CloseReason};
 
 /// Number of timeouts after which a link counts as blocked if its peer sends frames, but confirms none.
 const TIMEOUTS_UNTIL_BLOCKED: u64 = 15;
@@ -122,8 +122,7 @@ impl<S: State> Engine<S> {
     fn send_link_check(&mut self, id: LinkId, peer: &NodeId) {
         let Some(link) = self.links.get_mut(id) else { return };
         link.health.on_check(self.now);
-        let request = Extensions { requests_receipt: true, ..Extensions::default() };
-        self.send_with_extensions(id, peer, OutgoingMessage::link_check(), request);
+        self.send_message(id, peer, OutgoingMessage::link_check());
     }
 
     /// Closes a link, and recovers its lost messages as if it had broken.

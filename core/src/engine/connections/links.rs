@@ -1,7 +1,7 @@
 //! Dials and closes links, and passes frames to and from them.
 //!
 //! The [link table](crate::transport::links) decides which link to use or close. The `handshake` module
-//! handles the first message, and `exchange` handles all later ones.
+//! handles the first message, and `receive` handles all later ones.
 
 use crate::engine::event::Event;
 use crate::engine::{Engine, Lifecycle, Notice, Output};
@@ -348,15 +348,7 @@ impl<S: State> Engine<S> {
             },
             LinkState::Established { peer, .. } => {
                 let peer = peer.clone();
-                self.on_peer_activity(id, &peer, now);
-                self.decode_frame(id, &peer, frame).and_then(|decoded| match decoded {
-                    Some(decoded) => {
-                        self.update_flow(id, &peer, &decoded, frame.len());
-                        self.on_cluster_merge_extensions(id, &peer, &decoded.1);
-                        self.on_frame(&peer, decoded, frame.len(), now)
-                    }
-                    None => Ok(()),
-                })
+                self.on_frame(id, &peer, frame, now)
             }
         };
         if let Err(refusal) = outcome {

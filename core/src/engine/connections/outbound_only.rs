@@ -7,7 +7,6 @@
 //! The node probes only its hubs, and takes the status of all other members from them. Without a hub it knows nothing
 //! about the members, so it marks them as down until it has one again.
 
-use crate::base::record::Record;
 use crate::config::{ConfigError, EngineConfig, HEARTBEAT_MAX};
 use crate::engine::send::OutgoingMessage;
 use crate::engine::{Engine, Lifecycle, Notice, SyncState};
@@ -19,7 +18,7 @@ use crate::sync::Hashes;
 use crate::time::{Duration, Instant};
 use crate::transport::links::{DialTarget, Link};
 use crate::transport::seeds::Seed;
-use crate::wire::{Cause, CloseCode, CloseReason, Extensions, SiteDetails};
+use crate::wire::{Cause, CloseCode, CloseReason, Signal, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -139,8 +138,7 @@ impl<S: State> Engine<S> {
                 uptime_s: (self.now.since(uplinks.started_at).as_millis() / 1_000) as u32,
                 heartbeat_ms: uplinks.heartbeat.as_millis() as u32,
             };
-            let extensions = Extensions { site: Some(Record(details)), ..Extensions::default() };
-            self.send_with_extensions(link, hub, OutgoingMessage::empty(Cause::Greeting), extensions);
+            self.send_message(link, hub, OutgoingMessage::signal(Signal::Site(details), Cause::Greeting));
         }
     }
 

@@ -17,7 +17,7 @@ use crate::state::State;
 use crate::sync::Hashes;
 use crate::sync::lists::FRAME_BYTES;
 use crate::transport::limiter::Purpose;
-use crate::wire::{self, Cause, DownRecords, Extensions, MemberUpdate, Message};
+use crate::wire::{self, Cause, DownRecords, MemberUpdate, Message};
 use alloc::vec::Vec;
 
 /// Number of rounds before a node responds to the same hash again. A difference can last for hours if nodes purge
@@ -116,14 +116,11 @@ impl<S: State> Engine<S> {
         }
         let ids = records.iter().map(|Record(update)| &update.member.id);
         let doubted = ids.filter(|id| self.membership.is_death_unconfirmed(id)).cloned().collect();
-        let extensions = Extensions {
-            down_records: Some(DownRecords { unconfirmed_deaths: doubted }),
-            ..Extensions::default()
-        };
         let instances = self.attach_instance_sync(peer, None, &records);
         let mut next = OutgoingMessage::new(Message::Members { records, compare: None }, Cause::Answer);
-        next.instances = instances;
-        self.send_with_extensions(link, peer, next, extensions);
+        next.extensions.instances = instances;
+        next.extensions.down_records = Some(DownRecords { unconfirmed_deaths: doubted });
+        self.send_message(link, peer, next);
         true
     }
 

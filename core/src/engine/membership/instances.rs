@@ -15,7 +15,9 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::lists::FRAME_BYTES;
 use crate::sync::publishes_instance_list;
-use crate::wire::{self, Cause, Extensions, InstanceListVersion, InstanceSync, MemberUpdate, SyncFlag};
+use crate::wire::{
+    self, Cause, Extensions, InstanceListVersion, InstanceSync, MemberUpdate, Message, SyncFlag,
+};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -36,8 +38,9 @@ impl<S: State> Engine<S> {
         }
         let targets = self.instance_lists.first_sync_targets_for(&peer.id, self.membership.list());
         if !targets.is_empty() {
-            let mut next = OutgoingMessage::empty(Cause::Greeting);
-            next.instances = Some(InstanceSync { first_sync_targets: targets, ..InstanceSync::default() });
+            let mut next = OutgoingMessage::new(Message::empty(), Cause::Greeting);
+            next.extensions.instances =
+                Some(Record(InstanceSync { first_sync_targets: targets, ..InstanceSync::default() }));
             self.send_message(link, &peer.id, next);
         }
     }
@@ -245,16 +248,16 @@ impl<S: State> Engine<S> {
         peer: &NodeId,
         sync: Option<InstanceSync>,
         records: &[Record<MemberUpdate>],
-    ) -> Option<InstanceSync> {
+    ) -> Option<Record<InstanceSync>> {
         let offers = self.role().replicates_instance_lists()
             && records.iter().any(|Record(update)| publishes_instance_list(&update.member));
         if sync.is_none() && !offers {
             return None;
         }
         let sync = sync.unwrap_or_default();
-        Some(InstanceSync {
+        Some(Record(InstanceSync {
             queries_list_support: !self.instance_lists.peers_with_list_support.contains(peer),
             ..sync
-        })
+        }))
     }
 }

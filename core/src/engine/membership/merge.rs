@@ -24,7 +24,7 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::wire::{self, Cause, ClusterMergeReport, ClusterOrigin, Extensions, ORIGIN_MAX};
+use crate::wire::{self, Cause, ClusterMergeReport, ClusterOrigin, ORIGIN_MAX, Signal};
 use alloc::vec::Vec;
 
 /// Number of writer IDs that a store contributes to the *origin*, which identifies a cluster's data.
@@ -127,39 +127,28 @@ impl<S: State> Engine<S> {
         }
         self.update_cluster_origin();
         if !self.cluster_merge_detection.oldest_writer_hashes.is_empty() {
-            let origin = Some(ClusterOrigin {
+            let origin = ClusterOrigin {
                 oldest_writer_hashes: self.cluster_merge_detection.oldest_writer_hashes.clone(),
                 knows_receiver: is_known,
-            });
-            self.send_with_extensions(
+            };
+            self.send_message(
                 link,
                 &peer.id,
-                OutgoingMessage::empty(Cause::Greeting),
-                Extensions { origin, ..Extensions::default() },
+                OutgoingMessage::signal(Signal::Origin(origin), Cause::Greeting),
             );
         }
     }
 
-    /// Handles the origin or the merge report in a frame's extensions, if there is one.
-    pub(in crate::engine) fn on_cluster_merge_extensions(
+    /// Compares the origin of a peer that was unknown at the handshake with this node's.
+    pub(in crate::engine) fn on_cluster_origin(
         &mut self,
         link: LinkId,
         from: &NodeId,
-        extensions: &Extensions,
+        theirs: &ClusterOrigin,
     ) {
-        if let Some(theirs) = &extensions.origin
-            && self.links.set_first_contact(link, false)
-        {
-            self.on_cluster_origin(theirs, from);
+        if !self.links.set_first_contact(link, false) {
+            return;
         }
-        if let Some(report) = &extensions.cluster_merge
-            && self.role_of(from).may_report_on_members()
-        {
-            self.report_cluster_merge(report);
-        }
-    }
-
-    fn on_cluster_origin(&mut self, theirs: &ClusterOrigin, from: &NodeId) {
         let ours = &self.cluster_merge_detection.oldest_writer_hashes;
         let is_admitted = self.cluster_fingerprint.is_some() && self.links.supports(from, wire::IDENTITIES);
         // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
@@ -181,7 +170,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    fn report_cluster_merge(&mut self, report: &ClusterMergeReport) {
+    /// Emits a notice and forwards the report, unless this node has already done so.
+    pub(in crate::engine) fn report_cluster_merge(&mut self, report: &ClusterMergeReport) {
         if !insert_most_recent(&mut self.cluster_merge_detection.reported_merge_ids, report.id, REPORTED_MAX)
         {
             return;
@@ -194,13 +184,8 @@ impl<S: State> Engine<S> {
             if let Some(link) = self.links.preferred(&peer)
                 && self.role_of(&peer).may_report_on_members()
             {
-                let merge = Some(report.clone());
-                self.send_with_extensions(
-                    link,
-                    &peer,
-                    OutgoingMessage::empty(Cause::Greeting),
-                    Extensions { cluster_merge: merge, ..Extensions::default() },
-                );
+                let signal = Signal::ClusterMerge(report.clone());
+                self.send_message(link, &peer, OutgoingMessage::signal(signal, Cause::Greeting));
             }
         }
     }

@@ -13,7 +13,7 @@ use crate::state::State;
 use crate::sync::Hashes;
 use crate::sync::acks::{ACKS_TIMEOUT, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
 use crate::time::{Duration, Instant};
-use crate::wire::{Cause, Extensions, WritePrefix};
+use crate::wire::{Cause, Extensions, Signal, WritePrefix};
 use alloc::vec::Vec;
 
 /// A step of a wait's search for peers that acknowledge.
@@ -79,24 +79,22 @@ impl<S: State> Engine<S> {
             .map(|(generation, sequence)| WritePrefix { generation, last_sequence: sequence })
     }
 
-    /// Handles the request and the acknowledgement in a frame's extensions.
-    pub(in crate::engine) fn on_ack_extensions(
-        &mut self,
-        from: &NodeId,
-        extensions: &Extensions,
-        now: Instant,
-    ) {
+    /// Handles the request for an acknowledgement in a frame's extensions, if there is one.
+    pub(in crate::engine) fn on_ack_request(&mut self, from: &NodeId, extensions: Extensions, now: Instant) {
         if let Some(request) = extensions.ack_request {
-            self.ack_requests.on_request(from, request, extensions.ack_dependencies.clone(), now);
-        }
-        if let Some(ack) = extensions.ack {
-            self.ack_waits.on_ack(from, ack, extensions.acked_dependency_revision, now);
-            self.resume_ack_request(from);
+            self.ack_requests.on_request(from, request, extensions.ack_dependencies, now);
         }
     }
 
-    /// Flushes a request that may have been waiting for the response to the previous one.
-    fn resume_ack_request(&mut self, from: &NodeId) {
+    /// Records an acknowledgement, and flushes a request that may have been waiting for it.
+    pub(in crate::engine) fn on_ack(
+        &mut self,
+        from: &NodeId,
+        writes: WritePrefix,
+        dependency_revision: u64,
+        now: Instant,
+    ) {
+        self.ack_waits.on_ack(from, writes, dependency_revision, now);
         if self.outboxes.get(from).is_some_and(|outbox| outbox.is_ack_request_pending) {
             self.outboxes.schedule_flush(from);
         }
@@ -224,12 +222,11 @@ impl<S: State> Engine<S> {
                     .retain(|dependency| !self.state.has_received(dependency));
                 match request.next_response(sequence, now) {
                     Some(AckResponse::Ack) => {
-                        let ack = Extensions {
-                            ack: Some(WritePrefix { generation, last_sequence: sequence }),
-                            acked_dependency_revision: request.missing_dependencies.revision,
-                            ..Default::default()
+                        let ack = Signal::Ack {
+                            writes: WritePrefix { generation, last_sequence: sequence },
+                            dependency_revision: request.missing_dependencies.revision,
                         };
-                        self.send_with_extensions(link, &peer, OutgoingMessage::empty(Cause::Answer), ack);
+                        self.send_message(link, &peer, OutgoingMessage::signal(ack, Cause::Answer));
                     }
                     Some(AckResponse::Repair) => {
                         self.outbox(&peer).queue_summary(Hashes::All, Cause::Missed);

@@ -4,18 +4,14 @@
 //! sequence numbers, which are a small part of each entry.
 
 use super::comparison_pause::LARGE_DIGEST_BYTES;
-use crate::engine::Engine;
-use crate::engine::notice::{ENCODING_ADVICE, Notice, SECOND_HANDSHAKE};
 use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, FrameOf, MessageOf};
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::wire::{
-    self, Cause, CloseCode, CloseReason, Codec, Extended, Extensions, Frame, MessageKind, PATCHED_BYTES_MAX,
+    self, Cause, CloseCode, CloseReason, Codec, Frame, MessageKind, PATCHED_BYTES_MAX, Signal,
 };
 use bytes::Bytes;
-
-/// A decoded frame, or `None` if it must be skipped.
-type Decoded<S> = Option<Extended<<S as State>::Digest, <S as State>::Delta>>;
 
 impl<S: State> Engine<S> {
     /// Returns the frame to send in place of the latest frame, which is a digest.
@@ -27,52 +23,38 @@ impl<S: State> Engine<S> {
         if !(is_outbound_only && is_accepted && is_worthwhile) {
             return digest;
         }
-        let digest_patch = link.digest_dictionary.encode(&digest);
-        let extensions = Extensions { digest_patch, ..Extensions::default() };
-        let message = OutgoingMessage::<S>::empty(Cause::Answer).message;
-        let frame = Frame { number: self.last_frame_number, message };
+        let extensions = Signal::DigestPatch(link.digest_dictionary.encode(&digest)).into_extensions();
+        let frame = Frame { number: self.last_frame_number, message: MessageOf::<S>::empty() };
         wire::encode_with_extensions(&frame, &extensions, Codec::Postcard)
             .expect("a patch contains only bytes")
     }
 
-    /// Decodes a frame from an established peer. If it carries a patch, returns the digest instead.
-    pub(in crate::engine) fn decode_frame(
+    /// Returns the digest frame that a patch contains, or `None` if the patch does not apply.
+    pub(in crate::engine) fn expand_digest_patch(
         &mut self,
         id: LinkId,
-        peer: &NodeId,
-        frame: &[u8],
-    ) -> Result<Decoded<S>, CloseReason> {
-        let Some(link) = self.links.get_mut(id) else { return Ok(None) };
-        let decoded: Decoded<S> = match wire::decode_with_extensions(frame, link.codec) {
-            Ok(decoded) => decoded,
-            Err(refusal) => {
-                let reason = if wire::decode_hello(frame, link.codec, &self.config.cluster).is_ok() {
-                    SECOND_HANDSHAKE.into()
-                } else {
-                    alloc::format!("{}; {ENCODING_ADVICE}", refusal.reason)
-                };
-                self.queue_notice(Notice::MessageNotDecoded { peer: peer.clone(), reason });
-                return Err(refusal);
-            }
+        patch: &[u8],
+    ) -> Result<Option<FrameOf<S>>, CloseReason> {
+        let Some(link) = self.links.get_mut(id).filter(|link| link.role().may_send_digest_patches()) else {
+            return Ok(None);
         };
-        let Some((_, extensions)) = &decoded else { return Ok(None) };
-        if extensions.rejects_digest_patch {
+        let Some(digest) = link.digest_dictionary.decode(patch) else { return Ok(None) };
+        match wire::decode_with_extensions(&digest, Codec::Postcard)? {
+            Some(frame) if frame.message.kind() == MessageKind::Digest => Ok(Some(frame)),
+            _ => Err(CloseReason::new(CloseCode::Malformed, "a patch does not contain a digest")),
+        }
+    }
+
+    /// Responds to a patch that does not apply. A transport may lose frames without closing the link.
+    pub(in crate::engine) fn reject_digest_patch(&mut self, id: LinkId, peer: &NodeId) {
+        self.send_message(id, peer, OutgoingMessage::signal(Signal::DigestPatchRejection, Cause::Answer));
+    }
+
+    /// Makes the next patch independent of earlier ones, and lets the failed comparison be repeated.
+    pub(in crate::engine) fn on_digest_patch_rejection(&mut self, id: LinkId) {
+        if let Some(link) = self.links.get_mut(id) {
             link.digest_dictionary = Default::default();
             self.comparison_pause.end();
         }
-        if extensions.digest_patch.is_empty() || !link.role().may_send_digest_patches() {
-            return Ok(decoded);
-        }
-        let Some(digest) = link.digest_dictionary.decode(&extensions.digest_patch) else {
-            // A transport may lose frames without closing the link.
-            let rejection = Extensions { rejects_digest_patch: true, ..Extensions::default() };
-            self.send_with_extensions(id, peer, OutgoingMessage::empty(Cause::Answer), rejection);
-            return Ok(decoded);
-        };
-        let digest: Decoded<S> = wire::decode_with_extensions(&digest, Codec::Postcard)?;
-        if digest.as_ref().is_none_or(|(frame, _)| frame.message.kind() != MessageKind::Digest) {
-            return Err(CloseReason::new(CloseCode::Malformed, "a patch does not contain a digest"));
-        }
-        Ok(digest)
     }
 }
