@@ -1,7 +1,8 @@
 //! The engine's next deadline and its cause. The cause lets a driver diagnose a timer that keeps firing
 //! without progress.
 
-use super::{Engine, Lifecycle};
+use super::Engine;
+use super::connections::outbound_only::Uplinks;
 use crate::state::State;
 use crate::time::Instant;
 
@@ -74,7 +75,7 @@ impl<S: State> Engine<S> {
     /// Returns the next deadline and its cause, or `None` if the engine has stopped.
     #[doc(hidden)]
     pub fn due(&self) -> Option<(Instant, Due)> {
-        if self.must_flush_outboxes && self.lifecycle != Lifecycle::Stopped {
+        if self.must_flush_outboxes && !self.lifecycle.is_stopped() {
             Some((self.now, Due::Output))
         } else {
             self.next_timer()
@@ -84,41 +85,35 @@ impl<S: State> Engine<S> {
     /// Returns the next timer, ignoring pending output.
     pub(super) fn next_timer(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
-        let acks = (self.ack_waits.deadline(), Due::Ack);
-        match &self.lifecycle {
-            Lifecycle::Stopped => None,
-            Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
-                earliest_timer(&[expiry, (self.lifecycle.deadline(), Due::Departure), acks])
-            }
-            Lifecycle::Running => {
-                let broadcast = &self.broadcast;
-                let pace = self.throttle_inputs();
-                let all = [
-                    expiry,
-                    (self.outboxes.next_token_at(), Due::Token),
-                    (self.detection_deadline(), Due::Answer),
-                    (self.uplinks.as_ref().map(|uplinks| uplinks.next_hub_check_at), Due::Answer),
-                    (self.hub.next_liveness_check_at, Due::Answer),
-                    (self.name_claimants_deadline(), Due::Answer),
-                    (
-                        (!self.peers_with_discarded_data.is_empty())
-                            .then_some(self.frames_may_be_stale_until),
-                        Due::Answer,
-                    ),
-                    (broadcast.recent_writes.announcement_deadline(), Due::Announcement),
-                    (broadcast.graft_deadline(), Due::Graft),
-                    (broadcast.throttle.dial_deadline(pace, self.now), Due::Neighbours),
-                    (broadcast.throttle.record_batch_deadline(pace), Due::Neighbours),
-                    (self.membership.metadata.deadline(), Due::Service),
-                    (self.membership.absent_dial_deadline(), Due::Absent),
-                    (Some(self.next_round_at), Due::Round),
-                    (self.first_sync.deadline(), Due::Sync),
-                    acks,
-                    (self.ack_requests.deadline(), Due::Ack),
-                ];
-                earliest_timer(&all)
-            }
+        let acks = (self.acks.wait_deadline(), Due::Ack);
+        if self.lifecycle.is_stopped() {
+            return None;
         }
+        if !self.lifecycle.is_running() {
+            return earliest_timer(&[expiry, (self.lifecycle.deadline(), Due::Departure), acks]);
+        }
+        let broadcast = &self.broadcast;
+        let pace = self.throttle_inputs();
+        let all = [
+            expiry,
+            (self.outboxes.next_token_at(), Due::Token),
+            (self.detection_deadline(), Due::Answer),
+            (self.uplinks.as_ref().map(Uplinks::deadline), Due::Answer),
+            (self.hub.deadline(), Due::Answer),
+            (self.admission.deadline(), Due::Answer),
+            (self.suspension.deadline(), Due::Answer),
+            (broadcast.recent_writes.announcement_deadline(), Due::Announcement),
+            (broadcast.graft_deadline(), Due::Graft),
+            (broadcast.throttle.dial_deadline(pace, self.now), Due::Neighbours),
+            (broadcast.throttle.record_batch_deadline(pace), Due::Neighbours),
+            (self.membership.metadata.deadline(), Due::Service),
+            (self.membership.absent_dial_deadline(), Due::Absent),
+            (Some(self.round_timer.deadline()), Due::Round),
+            (self.first_sync.deadline(), Due::Sync),
+            acks,
+            (self.acks.request_deadline(), Due::Ack),
+        ];
+        earliest_timer(&all)
     }
 }
 

@@ -1,21 +1,10 @@
 //! The calls of a driver's loop, and the dispatch of each input to its handler.
 
+use super::Engine;
 use super::io::{Input, LinkFailure, Output};
-use super::{Engine, Lifecycle};
 use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::wire::CloseCode;
-
-/// Minimum delay of a gossip round from which the engine concludes that the process or its machine was
-/// suspended. It is two rounds at the default interval.
-///
-/// A shorter pause cannot be distinguished from a busy machine, and can delay the expiry of a value by its
-/// own length.
-const SLEPT_MIN: Duration = Duration::from_secs(2);
-
-/// Time after a process suspension during which received frames may be old. Such frames are already in the
-/// kernel's buffers, so the driver reads them quickly.
-const WAKING: Duration = Duration::from_millis(200);
 
 impl<S: State> Engine<S> {
     /// Processes an input. Any input is valid at any time.
@@ -23,17 +12,11 @@ impl<S: State> Engine<S> {
     /// Call [`poll`](Self::poll) afterwards. Handling several inputs first lets the engine send fewer
     /// messages.
     pub fn handle(&mut self, input: Input, now: Instant) {
-        if self.lifecycle == Lifecycle::Stopped {
+        if self.lifecycle.is_stopped() {
             return;
         }
         self.advance_time(now);
-        let late = now.since(self.next_round_at.max(self.last_timeout_handled_at));
-        if self.lifecycle == Lifecycle::Running && late >= SLEPT_MIN {
-            self.last_timeout_handled_at = now;
-            self.frames_may_be_stale_until = now + WAKING;
-            // The suspension must not count towards the peers' response times.
-            self.record_timer_delay(late, now);
-        }
+        self.detect_suspension(now);
         match input {
             Input::LinkUp { link, .. } | Input::GuestUp { link, .. } if self.is_open_accepted_link(link) => {
                 self.on_reused_link_id(link);
@@ -72,7 +55,7 @@ impl<S: State> Engine<S> {
     pub fn poll(&mut self) -> Option<Output> {
         if self.outputs.is_empty()
             && core::mem::take(&mut self.must_flush_outboxes)
-            && self.lifecycle != Lifecycle::Stopped
+            && !self.lifecycle.is_stopped()
         {
             self.flush_outboxes(self.now);
         }
@@ -89,33 +72,29 @@ impl<S: State> Engine<S> {
     fn on_timeout(&mut self, now: Instant) {
         // The same timer can be due several times in a row, as when many values expire together. Its delay
         // must be counted only once.
-        let timed_out_at = core::mem::replace(&mut self.last_timeout_handled_at, now);
+        let timed_out_at = self.suspension.on_timeout(now);
         let late = self.next_timer().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
-        if self.lifecycle != Lifecycle::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
+        if !self.lifecycle.is_stopped() && self.state.deadline().is_some_and(|at| now >= at) {
             let ended = self.state.expire(now);
             self.emit_changes(ended, None);
         }
-        match &self.lifecycle {
-            Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
-                if self.lifecycle.deadline().is_some_and(|at| now >= at) {
-                    self.advance_leave(now);
-                }
+        if !self.lifecycle.is_running() {
+            if self.lifecycle.deadline().is_some_and(|at| now >= at) {
+                self.advance_leave(now);
             }
-            Lifecycle::Running => {
-                self.record_timer_delay(late, now);
-                self.run_failure_detector(now);
-                self.check_uplinks(now);
-                self.check_outbound_only_members(now);
-                self.admit_overdue_name_claimants(now);
-                self.request_data_discarded_on_resume(now);
-                self.send_due_announcements_and_grafts(now);
-                self.expire_services(now);
-                self.dial_absent_members(now);
-                if now >= self.next_round_at {
-                    self.on_round(now);
-                }
-            }
-            Lifecycle::Stopped => {}
+            return;
+        }
+        self.record_timer_delay(late, now);
+        self.run_failure_detector(now);
+        self.check_uplinks(now);
+        self.check_outbound_only_members(now);
+        self.admit_overdue_name_claimants(now);
+        self.request_data_discarded_on_resume(now);
+        self.send_due_announcements_and_grafts(now);
+        self.expire_services(now);
+        self.dial_absent_members(now);
+        if now >= self.round_timer.deadline() {
+            self.on_round(now);
         }
     }
 }

@@ -13,17 +13,34 @@ use crate::transport::links::DialTarget;
 use crate::wire::{CloseReason, Hello};
 use alloc::vec::Vec;
 
+/// The values that the driver's guard announces in handshakes. Each is `None` if the driver does not compare it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct GuardValues {
+    epoch_id: Option<u32>,
+    cluster_fingerprint: Option<u32>,
+}
+
+impl GuardValues {
+    pub(super) fn epoch_id(&self) -> Option<u32> {
+        self.epoch_id
+    }
+
+    pub(super) fn cluster_fingerprint(&self) -> Option<u32> {
+        self.cluster_fingerprint
+    }
+}
+
 impl<S: State> Engine<S> {
     /// Sets the epoch that further handshakes announce. See [`Hello::epoch_id`].
     #[doc(hidden)]
     pub fn set_epoch_id(&mut self, id: u32) {
-        self.epoch_id = Some(id);
+        self.guard.epoch_id = Some(id);
     }
 
     /// Sets the hash of the cluster's identity that further handshakes announce. See [`Hello::compares_identities`].
     #[doc(hidden)]
     pub fn set_cluster_fingerprint(&mut self, fingerprint: u32) {
-        self.cluster_fingerprint = Some(fingerprint);
+        self.guard.cluster_fingerprint = Some(fingerprint);
     }
 
     /// Returns the seed to which this node has dialled the link.
@@ -48,13 +65,13 @@ impl<S: State> Engine<S> {
             return true;
         }
         self.other_seeds().next().is_some()
-            && (self.caught_up_at.is_none() || !self.unanswered_seeds().is_empty())
+            && (self.caught_up_at().is_none() || !self.unanswered_seeds().is_empty())
     }
 
     /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.
     #[doc(hidden)]
     pub fn was_saved_contact(&self, address: &Address) -> bool {
-        self.cluster_merge_detection.addresses_before_restart.contains(address)
+        self.saved_contacts.contains(address)
     }
 
     /// Returns `false` if either end of the link has dialled a member, and has reached another node.
@@ -103,7 +120,7 @@ impl Engine<Store> {
     pub fn replace_store(&mut self, replica: Store, now: Instant) -> Store {
         self.advance_time(now);
         self.finish_ack_waits(true, now);
-        self.ack_waits.forget_dependencies();
+        self.acks.on_store_replaced();
         // The outboxes and Plumtree's cache contain writes of the previous store.
         self.outboxes.clear_all();
         self.broadcast.reset_for_strategy(&self.config, self.membership.list());

@@ -85,6 +85,6 @@ impl<S: State> Engine<S> {
 
     /// Returns when the next gossip round starts, on this node's clock.
     pub fn next_round(&self) -> Instant {
-        self.next_round_at
+        self.round_timer.deadline()
     }
 }

@@ -1,25 +1,32 @@
 //! The gossip protocol of one node, as a state machine that performs no I/O. See [`Engine`].
 
-// The engine connects the lower layers, which own most of the state. The private modules are:
+// The engine connects the lower layers, which own most of the state. Each file below adds methods to `Engine`. If it needs state of
+// its own, it defines a struct with private fields, and other files use only that struct's methods.
 //
-// | modules | responsibility |
+// Read these files first. They are plain gossip and plain SWIM.
+//
+// | file | responsibility |
 // |---|---|
-// | `rounds`, `random_gossip` | the steps of a round, and the choice of its gossip partners; start here |
-// | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
-// | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
-// | `dead_links`, `urgency` | replacing links that do not respond, and the frames that need a response or a quick retransmission |
-// | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
-// | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
-// | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
-// | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
-// | `exchange`, `members`, `merge`, `divergence` | received messages, member records, detecting merged clusters and diverged states |
-// | `detect`, `missing_members`, `deadline` | failure detection, probing suspects and lost members, timers |
-// | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
-// | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
-// | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
-// | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
-// | `guard_hooks`, `preview` | the calls with which the agent holds back old data, imitating a future version |
-// | `instantiate` | shorter debug builds |
+// | `io`, `dispatch`, `deadline` | the driver's loop: inputs, outputs and timers |
+// | `rounds`, `random_gossip` | the steps of a round, and the choice of its partners |
+// | `commands`, `replication/dissemination` | local writes, and queueing them for the peers that the router selects |
+// | `send`, `receive` | building messages from the outboxes, and dispatching received ones |
+// | `replication/exchange` | rumors, and the summaries, digests and deltas of anti-entropy |
+// | `membership/detect` | probes, suspicions and marking members as down |
+// | `membership/records`, `membership/members` | received member records, and the consequences of merging one |
+// | `connections/links`, `connections/handshake` | dialling, accepting and closing links |
+//
+// Each of the other files adds one feature, or handles one special case.
+//
+// | place | files |
+// |---|---|
+// | `membership` | `leave`; `name_conflict`; `services` and their `instances`; finding `missing_members`; the records of `down_members`; a `challenge` of an outdated report; the `redial` of purged members; `undiallable` members behind NAT; an accidental `merge` of clusters |
+// | `replication` | `acks`; `readiness` after the first sync; `divergence` that repair cannot fix; `grown_batches` on fast links; `comparison_pause` and `digest_patches`, which reduce the digests of outbound-only nodes |
+// | `connections` | `congestion` and receipts; `dead_links`; `outbound_only` nodes and their `hub` |
+// | reporting | `event`, `notice`, `stats`, `status`, `introspection` |
+// | here | `settings` and seeds; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the agent; the `preview` of a future version; `instantiate`, which shortens debug builds |
+//
+// `base::role` lists what each kind of peer may do.
 
 mod membership;
 mod replication;
@@ -43,6 +50,7 @@ mod send;
 mod settings;
 mod stats;
 mod status;
+mod suspension;
 mod urgency;
 
 pub use crate::config::{HEARTBEAT_MAX, OUTBOUND_PEERS_MAX};
@@ -69,23 +77,18 @@ use crate::base::role::PeerRole;
 use crate::broadcast::Broadcast;
 use crate::config::{ConfigError, EngineConfig, FirstRound};
 use crate::engine::event::Event;
-use crate::id::{Address, NodeId};
+use crate::id::NodeId;
 use crate::membership::{Member, MemberMap, Members, Membership, Status};
-use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
-use crate::sync::acks::{AckRequests, AckWaits};
 use crate::sync::stall::StallDetector;
 use crate::sync::{FirstSync, InstanceLists, Outboxes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::Links;
 use crate::transport::seeds::Seeds;
-use crate::wire::{CloseCode, CloseReason, Message, ReceivedFrame, StatusReport};
-use alloc::collections::{BTreeMap, VecDeque};
+use crate::wire::{CloseCode, CloseReason, Message, ReceivedFrame};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use membership::leave::{HandoffTarget, Lifecycle};
-use membership::merge::ClusterMergeDetection;
-use membership::name_conflict::NameClaimant;
 
 /// The protocol state of one node.
 ///
@@ -122,67 +125,46 @@ use membership::name_conflict::NameClaimant;
 pub struct Engine<S: State> {
     config: EngineConfig,
     state: S,
-    membership: Membership,
     rng: Rng,
-    links: Links,
-    outboxes: Outboxes<S>,
-    repairs: Repairs,
-    stall_detector: StallDetector<S>,
-    first_sync: FirstSync,
-    /// When the store last had everything that a peer had.
-    caught_up_at: Option<Instant>,
-    instance_lists: InstanceLists,
-    broadcast: Broadcast<S>,
-    seeds: Seeds,
-    /// Set if this node is outbound-only.
-    uplinks: Option<connections::outbound_only::Uplinks>,
-    comparison_pause: replication::comparison_pause::ComparisonPause,
-    divergence: replication::divergence::Divergence,
-    hub: connections::hub::SiteHub,
-    failed_dials: Map<NodeId, membership::undiallable::FailedDials>,
-    /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
-    disputed_death_probe_rounds: Map<NodeId, u64>,
-    cluster_merge_detection: ClusterMergeDetection,
-    ack_waits: AckWaits,
-    ack_requests: AckRequests,
-    /// `None` if the driver does not compare epochs.
-    epoch_id: Option<u32>,
-    /// `None` if the driver does not compare the identities of clusters.
-    cluster_fingerprint: Option<u32>,
-    /// When this node last refuted suspicions that it could not receive.
-    last_blind_refutation_at: Instant,
-    /// The lost member that the current round is trying to reach.
-    probed_lost_member: Option<NodeId>,
-    last_down_records_response: Option<membership::down_members::DownRecordsResponse>,
-    status_reports: BTreeMap<NodeId, (Instant, StatusReport)>,
     /// The latest time that the driver has supplied.
     now: Instant,
-    next_round_at: Instant,
-    /// Whether a peer has admitted this node, by sending more than a handshake and member records. A node
-    /// without seeds is admitted from the start.
-    is_admitted_to_cluster: bool,
-    /// The address of another node with this node's name, as reported before this node was admitted.
-    name_conflict_address: Option<Address>,
-    /// Joining nodes that wait while the member with the same name is probed.
-    name_claimants: Vec<NameClaimant>,
-    /// When the engine last handled a timeout or detected a suspension.
-    last_timeout_handled_at: Instant,
-    /// Until when received frames may have been queued during a suspension.
-    frames_may_be_stale_until: Instant,
-    /// Peers whose data was discarded as possibly outdated after a suspension, and must be requested again.
-    peers_with_discarded_data: Set<NodeId>,
-    /// The peer addresses that the node saved before its restart, and at which it has listed no member since.
-    saved_contacts: Vec<Address>,
-    /// When the node stops saving those addresses again, if it knows other members.
-    saved_contacts_expire_at: Instant,
-    last_frame_number: u64,
-    lifecycle: Lifecycle,
-    handoff_target: Option<HandoffTarget<S::Digest>>,
-    unreplicated_key_count: u64,
     /// Whether the outboxes may have changed since they were last flushed.
     must_flush_outboxes: bool,
     outputs: VecDeque<Output>,
     stats: Stats,
+
+    // The lower layers.
+    membership: Membership,
+    links: Links,
+    seeds: Seeds,
+    broadcast: Broadcast<S>,
+    outboxes: Outboxes<S>,
+    repairs: Repairs,
+    stall_detector: StallDetector<S>,
+    first_sync: FirstSync,
+    instance_lists: InstanceLists,
+
+    // The engine's parts. The fields of each are private to its file.
+    round_timer: rounds::RoundTimer,
+    frame_counter: send::FrameCounter,
+    suspension: suspension::Suspension,
+    saved_contacts: save::SavedContacts,
+    status_reports: status::StatusReports,
+    guard: guard_hooks::GuardValues,
+    lifecycle: membership::leave::Lifecycle<S::Digest>,
+    admission: membership::name_conflict::Admission,
+    lost_member_probe: membership::missing_members::LostMemberProbe,
+    down_records: membership::down_members::DownRecordsExchange,
+    undiallable: membership::undiallable::Undiallable,
+    cluster_merge_detection: membership::merge::ClusterMergeDetection,
+    acks: replication::acks::Acks,
+    catch_up: replication::readiness::CatchUp,
+    divergence: replication::divergence::Divergence,
+    blind_refutations: replication::grown_batches::BlindRefutations,
+    comparison_pause: replication::comparison_pause::ComparisonPause,
+    /// Set if this node is outbound-only.
+    uplinks: Option<connections::outbound_only::Uplinks>,
+    hub: connections::hub::SiteHub,
 }
 
 impl<S: State> Engine<S> {
@@ -221,49 +203,39 @@ impl<S: State> Engine<S> {
         let has_data = state.version().writes > 0;
         let mut engine = Self {
             state,
+            rng,
+            now,
+            must_flush_outboxes: false,
+            outputs: VecDeque::new(),
+            stats: Stats::default(),
             membership: Membership::new(own, members, now),
             links: Links::default(),
+            seeds: Seeds::default(),
+            broadcast: Broadcast::new(&config, now),
             outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
             stall_detector: StallDetector::new(),
             first_sync: FirstSync::new(&config, has_data, now),
-            caught_up_at: None,
             instance_lists: InstanceLists::default(),
-            broadcast: Broadcast::new(&config, now),
-            seeds: Seeds::default(),
+            round_timer: rounds::RoundTimer::new(now + first),
+            frame_counter: Default::default(),
+            suspension: suspension::Suspension::new(now),
+            saved_contacts: Default::default(),
+            status_reports: Default::default(),
+            guard: Default::default(),
+            lifecycle: membership::leave::Lifecycle::new(),
+            admission: membership::name_conflict::Admission::new(!config.join.is_empty()),
+            lost_member_probe: Default::default(),
+            down_records: Default::default(),
+            undiallable: Default::default(),
+            cluster_merge_detection: Default::default(),
+            acks: Default::default(),
+            catch_up: Default::default(),
+            divergence: Default::default(),
+            blind_refutations: replication::grown_batches::BlindRefutations::new(now),
+            comparison_pause: Default::default(),
             uplinks: None,
-            comparison_pause: replication::comparison_pause::ComparisonPause::default(),
-            divergence: replication::divergence::Divergence::default(),
-            hub: connections::hub::SiteHub::default(),
-            failed_dials: Map::default(),
-            disputed_death_probe_rounds: Map::default(),
-            cluster_merge_detection: ClusterMergeDetection::default(),
-            ack_waits: AckWaits::default(),
-            ack_requests: AckRequests::default(),
-            epoch_id: None,
-            cluster_fingerprint: None,
-            last_blind_refutation_at: now,
-            probed_lost_member: None,
-            last_down_records_response: None,
-            status_reports: BTreeMap::new(),
-            now,
-            next_round_at: now + first,
-            is_admitted_to_cluster: config.join.is_empty(),
-            name_conflict_address: None,
-            name_claimants: Vec::new(),
-            last_timeout_handled_at: now,
-            frames_may_be_stale_until: now,
-            peers_with_discarded_data: Set::default(),
-            saved_contacts: Vec::new(),
-            saved_contacts_expire_at: now,
-            last_frame_number: 0,
-            lifecycle: Lifecycle::Running,
-            handoff_target: None,
-            unreplicated_key_count: 0,
-            must_flush_outboxes: false,
-            outputs: VecDeque::new(),
-            stats: Stats::default(),
-            rng,
+            hub: Default::default(),
             config,
         };
         engine.broadcast.reset_for_strategy(&engine.config, engine.membership.list());
@@ -357,7 +329,7 @@ impl<S: State> Engine<S> {
         self.outboxes.clear_all();
         self.finish_ack_waits(true, self.now);
         self.broadcast = Broadcast::new(&self.config, self.now);
-        self.lifecycle = Lifecycle::Stopped;
+        self.lifecycle.stop();
         self.emit(Event::Stopped);
     }
 

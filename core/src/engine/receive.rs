@@ -68,10 +68,8 @@ impl<S: State> Engine<S> {
     ) -> Result<bool, CloseReason> {
         let flag = extensions.first_sync_flag;
         match message {
-            // TTLs are sent as remaining time, and this message may have been queued during a suspension of
-            // unknown length.
-            Message::Rumor { .. } | Message::Delta { .. } if now < self.frames_may_be_stale_until => {
-                self.peers_with_discarded_data.insert(from.clone());
+            Message::Rumor { .. } | Message::Delta { .. } if self.suspension.may_have_delayed_frames(now) => {
+                self.suspension.on_data_discarded(from);
             }
             Message::Summary { store, members, mode } => {
                 self.on_state_hash(from, flag, store, mode, now);
@@ -167,9 +165,7 @@ impl<S: State> Engine<S> {
 
     /// Counts a message, and takes it as evidence that its sender is alive.
     fn record_message(&mut self, from: &NodeId, kind: MessageKind, bytes: usize) {
-        // Member records do not show that the peer has admitted this node. A peer also sends them before it
-        // rejects a node whose name is in use.
-        self.is_admitted_to_cluster |= kind != MessageKind::Members;
+        self.admission.on_message(kind);
         self.stats.count_received(kind, bytes);
         if kind == MessageKind::Digest {
             self.comparison_pause.on_digest(bytes);

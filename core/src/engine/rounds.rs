@@ -10,6 +10,27 @@ use crate::time::Instant;
 /// Ratio of the shortest round of an overloaded node to its scheduling delay. An exchange ends in that time.
 const DELAYS_PER_ROUND: u64 = 4;
 
+#[derive(Debug, Clone)]
+pub(super) struct RoundTimer {
+    next_at: Instant,
+}
+
+impl RoundTimer {
+    pub(super) fn new(first_at: Instant) -> Self {
+        Self { next_at: first_at }
+    }
+
+    /// Returns when the next round starts.
+    pub(super) fn deadline(&self) -> Instant {
+        self.next_at
+    }
+
+    /// Makes the next round start no later than `at`.
+    pub(super) fn expire_by(&mut self, at: Instant) {
+        self.next_at = self.next_at.min(at);
+    }
+}
+
 impl<S: State> Engine<S> {
     pub(super) fn on_round(&mut self, now: Instant) {
         self.begin_round(now);
@@ -35,7 +56,7 @@ impl<S: State> Engine<S> {
         self.emit(Event::Round { number: self.stats.rounds });
         self.membership.detector.load.decay_peak_delay();
         let interval = tuning.interval_us.max(self.overload_delay() * DELAYS_PER_ROUND);
-        self.next_round_at = now + self.rng.jitter(interval, tuning.jitter_percent);
+        self.round_timer.next_at = now + self.rng.jitter(interval, tuning.jitter_percent);
     }
 
     /// Handles the repairs, broadcasts and receipts that are overdue.

@@ -15,6 +15,26 @@ use alloc::vec::Vec;
 /// find a live node even if most are down, and few enough to dial concurrently.
 const CONTACTS_ALL: usize = 32;
 
+/// The addresses of peers that the node saved before its restart.
+#[derive(Debug, Clone, Default)]
+pub(super) struct SavedContacts {
+    all: Vec<Address>,
+    /// Those at which the node has listed no member since.
+    unlisted: Vec<Address>,
+    /// When the node stops saving the unlisted addresses again, if it knows other members.
+    expire_at: Instant,
+}
+
+impl SavedContacts {
+    pub(super) fn contains(&self, address: &Address) -> bool {
+        self.all.contains(address)
+    }
+
+    pub(super) fn on_member_listed(&mut self, member: &Member) {
+        self.unlisted.retain(|address| Some(address) != member.address.as_ref());
+    }
+}
+
 impl<S: State> Engine<S> {
     /// Joins through the [contacts](Engine::contacts) that the previous generation saved.
     ///
@@ -29,9 +49,8 @@ impl<S: State> Engine<S> {
                 self.seeds.mark_as_contact(address);
             }
         }
-        self.cluster_merge_detection.addresses_before_restart.clone_from(&contacts);
-        self.saved_contacts = contacts;
-        self.saved_contacts_expire_at = now + DIAL_PERIOD;
+        self.saved_contacts =
+            SavedContacts { all: contacts.clone(), unlisted: contacts, expire_at: now + DIAL_PERIOD };
     }
 
     /// Returns the addresses to pass to [`rejoin`](Engine::rejoin) after a restart.
@@ -52,10 +71,10 @@ impl<S: State> Engine<S> {
         let mut contacts = self.select_addresses_to_save(&remaining);
         contacts.extend(self.select_addresses_to_save(&departed));
         if contacts.is_empty() {
-            return self.saved_contacts.clone();
+            return self.saved_contacts.unlisted.clone();
         }
-        if self.now < self.saved_contacts_expire_at {
-            contacts.extend(self.saved_contacts.iter().take(CONTACTS_ALL).cloned());
+        if self.now < self.saved_contacts.expire_at {
+            contacts.extend(self.saved_contacts.unlisted.iter().take(CONTACTS_ALL).cloned());
         }
         contacts
     }

@@ -3,7 +3,7 @@
 
 use super::notice::{ENCODING_ADVICE, Notice};
 use super::urgency::FrameClass;
-use super::{Engine, Lifecycle, MessageOf};
+use super::{Engine, MessageOf};
 use crate::base::record::Record;
 use crate::config::Mode;
 use crate::engine::event::Event;
@@ -22,6 +22,10 @@ use alloc::vec::Vec;
 
 /// Maximum number of bytes that the request for a receipt adds to a frame. In JSON it can add all other extensions.
 const RECEIPT_REQUEST_BYTES_MAX: usize = 512;
+
+/// The number of the latest frame on any link.
+#[derive(Debug, Clone, Default)]
+pub(super) struct FrameCounter(u64);
 
 /// A message that is about to be sent.
 pub(super) struct OutgoingMessage<S: State> {
@@ -158,7 +162,7 @@ impl<S: State> Engine<S> {
             self.start_probe_timeout(id, now);
             return self.outboxes.clear(id);
         }
-        let is_running_site = self.is_outbound_only() && self.lifecycle == Lifecycle::Running;
+        let is_running_site = self.is_outbound_only() && self.lifecycle.is_running();
         let Some(outbox) = self.outboxes.get_mut(id) else { return };
         if is_running_site && !outbox.is_ack_request_pending {
             // An outbound-only node dials only hubs, acknowledgers and handoff targets.
@@ -181,7 +185,7 @@ impl<S: State> Engine<S> {
     /// Returns `true` if only broadcasts of member records are pending, and the throttle is collecting them into a batch.
     fn waits_for_member_record_batch(&mut self, id: &NodeId, now: Instant) -> bool {
         self.outboxes.get(id).is_some_and(Outbox::has_only_member_updates)
-            && self.lifecycle == Lifecycle::Running
+            && self.lifecycle.is_running()
             && !self.broadcast.throttle.may_send_member_records(id, self.throttle_inputs(), now)
     }
 
@@ -218,8 +222,8 @@ impl<S: State> Engine<S> {
     /// Takes a token for the next message. If there is none, makes the outbox wait for one and returns `false`.
     fn pass_rate_limiter(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> bool {
         // A handoff has a deadline, so neither of its two sides waits for tokens.
-        let is_handoff = self.lifecycle != Lifecycle::Running
-            || (purpose == Purpose::Repair && self.is_peer_handing_off(id));
+        let is_handoff =
+            !self.lifecycle.is_running() || (purpose == Purpose::Repair && self.is_peer_handing_off(id));
         if is_handoff || self.take_limiter_token(id, purpose, now) {
             return true;
         }
@@ -439,8 +443,9 @@ impl<S: State> Engine<S> {
         let Some(state) = self.links.get_mut(link) else { return };
         let codec = state.codec;
         let kind = message.kind();
-        self.last_frame_number += 1;
-        let numbered = Frame { number: self.last_frame_number, message };
+        self.frame_counter.0 += 1;
+        let number = self.frame_counter.0;
+        let numbered = Frame { number, message };
         let is_preview = self.config.preview && codec == Codec::Postcard;
         let encode = |extensions: &Extensions| {
             if is_preview {
@@ -488,15 +493,15 @@ impl<S: State> Engine<S> {
                 frame = encode(&extensions);
             }
             if extensions.requests_receipt && awaits_receipt {
-                state.flow.expect_receipt(self.last_frame_number, self.now);
+                state.flow.expect_receipt(number, self.now);
             }
         }
         if kind == MessageKind::Digest {
             self.comparison_pause.on_digest(frame.len());
             self.comparison_pause.on_compared(to, self.now);
-            frame = self.patch_digest(link, frame);
+            frame = self.patch_digest(link, number, frame);
         }
-        self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
+        self.send_frame(link, Some(to), (number, kind, write_count as u32, cause), frame);
         self.on_frame_queued(link, FrameClass::of(&numbered.message, cause, &extensions));
     }
 

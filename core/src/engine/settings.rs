@@ -1,6 +1,6 @@
 //! Changes the seeds and the settings of a running engine.
 
-use super::{Engine, Lifecycle};
+use super::Engine;
 use crate::config::{BatchSize, ConfigError, Tuning};
 use crate::id::{Address, NodeId};
 use crate::state::State;
@@ -13,13 +13,13 @@ impl<S: State> Engine<S> {
     /// member. The address may be this node's own.
     pub fn join(&mut self, address: Address, now: Instant) {
         self.advance_time(now);
-        // A node without peers becomes a joining node again. If its name is in use in the new cluster, it
-        // gives up the name, even if it started first.
-        self.is_admitted_to_cluster &= self.membership.list().active_count() > 1;
+        if self.membership.list().active_count() <= 1 {
+            self.admission.start_joining();
+        }
         // The origin of a joining node's data is not updated, so record the origin before the seed is added.
         self.update_cluster_origin();
         self.seeds.add(address.clone());
-        if self.lifecycle == Lifecycle::Running {
+        if self.lifecycle.is_running() {
             self.dial(DialTarget::Seed(address), now);
         }
     }
@@ -104,7 +104,7 @@ impl<S: State> Engine<S> {
         if strategy_before != tuning.strategy {
             self.on_strategy_changed();
         }
-        self.next_round_at = self.next_round_at.min(now + tuning.interval_us);
+        self.round_timer.expire_by(now + tuning.interval_us);
         self.dial_neighbours(now);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The node's counters and gauges, and the status requests that collect those of other members.
 
-use super::{Engine, Lifecycle, Stats};
+use super::{Engine, Stats};
 use crate::id::NodeId;
 use crate::membership::Member;
 use crate::ordered::Set;
@@ -8,6 +8,16 @@ use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::wire::{Cause, Message, StatusReport};
 use alloc::collections::BTreeMap;
+
+/// The latest status response of each active member, with the time at which it was received.
+#[derive(Debug, Clone, Default)]
+pub(super) struct StatusReports(BTreeMap<NodeId, (Instant, StatusReport)>);
+
+impl StatusReports {
+    pub(super) fn forget(&mut self, id: &NodeId) {
+        self.0.remove(id);
+    }
+}
 
 impl<S: State> Engine<S> {
     /// Returns the engine's counters.
@@ -70,7 +80,7 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if the node has left or has lost its name.
     pub fn is_stopped(&self) -> bool {
-        self.lifecycle == Lifecycle::Stopped
+        self.lifecycle.is_stopped()
     }
 
     /// Returns the number of rate limiter tokens left, or `None` if there is no limit.
@@ -95,7 +105,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the latest status response of each member, with the time at which it was received.
     pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, StatusReport)> {
-        &self.status_reports
+        &self.status_reports.0
     }
 
     /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
@@ -110,7 +120,7 @@ impl<S: State> Engine<S> {
     /// Responds to a status request, unless this node is leaving. The sender may be leaving too, and would take a response
     /// to mean that this node has accepted its data.
     pub(super) fn on_status_request(&mut self, from: &NodeId, now: Instant) {
-        if self.lifecycle == Lifecycle::Running {
+        if self.lifecycle.is_running() {
             self.send_control(from, Message::Report(self.report(now)), Cause::Answer);
         }
     }
@@ -121,7 +131,7 @@ impl<S: State> Engine<S> {
             self.on_handoff_complete(from, now);
         }
         if self.membership.list().is_active(from) {
-            self.status_reports.insert(from.clone(), (now, report));
+            self.status_reports.0.insert(from.clone(), (now, report));
         }
     }
 }

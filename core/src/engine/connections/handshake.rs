@@ -5,9 +5,9 @@
 use crate::base::record::Record;
 use crate::base::role::PeerRole;
 use crate::config::BatchSize;
+use crate::engine::Engine;
 use crate::engine::event::Event;
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle};
 use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
@@ -34,20 +34,20 @@ impl<S: State> Engine<S> {
         };
         let codec = link.codec;
         let record = self.membership.own().clone();
-        let fingerprint = self.cluster_fingerprint.filter(|_| codec == Codec::Postcard);
+        let fingerprint = self.guard.cluster_fingerprint().filter(|_| codec == Codec::Postcard);
         let hello = Hello {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.cluster.clone(),
             oldest: wire::VERSION_OLDEST,
             features: wire::REQUIRED_FEATURES
-                | if codec == Codec::Postcard { wire::epoch_features(self.epoch_id) } else { 0 }
+                | if codec == Codec::Postcard { wire::epoch_features(self.guard.epoch_id()) } else { 0 }
                 | if fingerprint.is_some() { wire::IDENTITIES } else { 0 }
                 | if self.config.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
                 | self.first_sync_flag().to_features()
-                | if self.is_admitted_to_cluster { 0 } else { wire::JOINS },
+                | if self.admission.is_admitted() { 0 } else { wire::JOINS },
             node: record.id,
             incarnation: record.incarnation,
             generation: record.generation,
@@ -125,7 +125,7 @@ impl<S: State> Engine<S> {
         if is_outbound_only {
             self.admit_outbound_only(id, &peer)?;
         }
-        self.failed_dials.remove(&peer);
+        self.undiallable.on_link_up(&peer);
         self.stats.count_received(MessageKind::Hello, bytes);
         if self.config.tracing {
             let from = peer.clone();
@@ -146,7 +146,7 @@ impl<S: State> Engine<S> {
         {
             link.flow = Flow::for_uplink();
         }
-        self.ack_waits.discard_peer_acks(&peer, self.now);
+        self.acks.on_link_changed(&peer, self.now);
         self.send_cluster_origin(id, &greeting, features);
         self.start_instance_sync(id, &greeting, features);
         self.send_site_details(&peer);
@@ -256,7 +256,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
-        let is_active_client = self.lifecycle == Lifecycle::Running && self.role() == PeerRole::BrowserClient;
+        let is_active_client = self.lifecycle.is_running() && self.role() == PeerRole::BrowserClient;
         if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
         {
             return;

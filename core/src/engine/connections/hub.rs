@@ -54,11 +54,16 @@ pub(in crate::engine) struct SiteHub {
     sites: Map<NodeId, Site>,
     /// When a large rumor last paused the repair of sites.
     repairs_paused_at: Option<Instant>,
-    /// When `check_outbound_only_members` is next due. `None` while no such member is active.
-    pub(in crate::engine) next_liveness_check_at: Option<Instant>,
+    /// `None` while no outbound-only member is active.
+    next_liveness_check_at: Option<Instant>,
 }
 
 impl SiteHub {
+    /// Returns when `check_outbound_only_members` is next due.
+    pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
+        self.next_liveness_check_at
+    }
+
     /// Records a sent or received frame.
     pub(in crate::engine) fn on_frame(&mut self, kind: MessageKind, bytes: usize, now: Instant) {
         let is_large_rumor = kind == MessageKind::Rumor && bytes as u64 >= LARGE_BATCH_BYTES;

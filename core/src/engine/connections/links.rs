@@ -4,7 +4,7 @@
 //! handles the first message, and `receive` handles all later ones.
 
 use crate::engine::event::Event;
-use crate::engine::{Engine, Lifecycle, Notice, Output};
+use crate::engine::{Engine, Notice, Output};
 use crate::id::{LinkId, NodeId};
 use crate::membership::DIAL_INTERVAL;
 use crate::membership::member::Member;
@@ -40,10 +40,7 @@ impl<S: State> Engine<S> {
             DialTarget::Peer(id) => self.membership.address(id),
         };
         let Some(address) = address else { return true };
-        if self.lifecycle == Lifecycle::Stopped
-            || self.links.is_dialing(&target)
-            || self.is_in_backoff(&target, now)
-        {
+        if self.lifecycle.is_stopped() || self.links.is_dialing(&target) || self.is_in_backoff(&target, now) {
             return true;
         }
         if !self.evict_link_if_full(self.config.tuning.links_max, now) && !self.may_exceed_link_limit(&target)
@@ -89,7 +86,7 @@ impl<S: State> Engine<S> {
         } else {
             self.links.peers().is_empty()
         };
-        if self.lifecycle != Lifecycle::Running || !(is_diallable || alone) {
+        if !self.lifecycle.is_running() || !(is_diallable || alone) {
             return;
         }
         let members = self.membership.list();
@@ -127,7 +124,7 @@ impl<S: State> Engine<S> {
         // replaces it under the same name. An outbound-only node first checks that it has no link to that peer.
         if self.links.on_up(id, codec, now)
             && !self.is_outbound_only()
-            && (matches!(id, LinkId::Dialed(_)) || self.lifecycle == Lifecycle::Running)
+            && (matches!(id, LinkId::Dialed(_)) || self.lifecycle.is_running())
         {
             self.send_hello(id);
         }
@@ -190,11 +187,12 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.remove(id) else { return };
         let is_replaced = code == Some(CloseCode::NameTaken)
             && link.role().may_report_on_members()
-            && self.lifecycle == Lifecycle::Running
-            && (!self.is_admitted_to_cluster
+            && self.lifecycle.is_running()
+            && (!self.admission.is_admitted()
                 || self.membership.detector.was_recently_isolated(&self.config.tuning, now));
         if is_replaced {
-            return self.give_up_name(self.membership.own().incarnation, self.name_conflict_address.clone());
+            return self
+                .give_up_name(self.membership.own().incarnation, self.admission.conflicting_address());
         }
         let expected = matches!(code, Some(CloseCode::Idle | CloseCode::Superseded | CloseCode::Busy));
         let is_persistent = code.is_some_and(CloseCode::would_recur_on_redial);
@@ -229,7 +227,7 @@ impl<S: State> Engine<S> {
                         outbox.delta = None;
                     }
                 }
-                self.ack_waits.discard_peer_acks(peer, now);
+                self.acks.on_link_changed(peer, now);
                 self.on_peer_lost(peer, expected);
                 if self.is_outbound_only() && code == Some(CloseCode::Busy) {
                     self.on_full_hub(peer, link.target.as_ref(), reason.clone().into_owned());
@@ -291,7 +289,7 @@ impl<S: State> Engine<S> {
     fn on_peer_lost(&mut self, peer: &NodeId, expected: bool) {
         // This applies even if another link remains, because a request may have been lost with this one.
         self.repairs.on_peer_lost(peer);
-        if !self.membership.list().is_active(peer) || self.lifecycle != Lifecycle::Running {
+        if !self.membership.list().is_active(peer) || !self.lifecycle.is_running() {
             return;
         }
         if self.is_outbound_only() {
@@ -324,7 +322,7 @@ impl<S: State> Engine<S> {
         if self.membership.list().is_active(peer) || self.links.preferred(peer).is_some() {
             return;
         }
-        if self.probed_lost_member.as_ref() == Some(peer) && took * 2 >= self.config.tuning.interval_us {
+        if self.lost_member_probe.is_for(peer) && took * 2 >= self.config.tuning.interval_us {
             self.outboxes.schedule_flush(peer);
         } else {
             self.outboxes.clear(peer);

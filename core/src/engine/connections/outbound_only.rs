@@ -9,7 +9,7 @@
 
 use crate::config::{ConfigError, EngineConfig, HEARTBEAT_MAX};
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle, Notice, SyncState};
+use crate::engine::{Engine, Notice, SyncState};
 use crate::hash::StateHash;
 use crate::id::{NODE_ID_BYTES_MAX, NodeId};
 use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
@@ -60,8 +60,7 @@ pub(in crate::engine) struct Uplinks {
     last_isolated_at: Instant,
     /// When the node next tries a random member, if it lacks a hub.
     next_hub_search_at: Instant,
-    /// When `check_uplinks` is next due.
-    pub(in crate::engine) next_hub_check_at: Instant,
+    next_hub_check_at: Instant,
     started_at: Instant,
     /// The interval at which the idle node probes each hub. Zero unless the link is metered.
     heartbeat: Duration,
@@ -70,6 +69,13 @@ pub(in crate::engine) struct Uplinks {
     /// The number of exchanges that rounds have started, and the hash of the state at the latest one.
     exchange_count: u64,
     exchanged_hash: StateHash,
+}
+
+impl Uplinks {
+    /// Returns when `check_uplinks` is next due.
+    pub(in crate::engine) fn deadline(&self) -> Instant {
+        self.next_hub_check_at
+    }
 }
 
 impl<S: State> Engine<S> {
@@ -147,7 +153,7 @@ impl<S: State> Engine<S> {
         let is_synced = self.sync_status().state == SyncState::Synced && self.repair().is_none();
         let hash = self.state.version().hash;
         let Some(uplinks) = &mut self.uplinks else { return };
-        let has_postponed = core::mem::take(&mut self.comparison_pause.has_postponed);
+        let has_postponed = self.comparison_pause.take_postponed();
         let is_idle = is_synced && hash == uplinks.exchanged_hash && !has_postponed;
         if is_idle && now < uplinks.next_heartbeat_at {
             return;
@@ -227,7 +233,7 @@ impl<S: State> Engine<S> {
     /// Chooses the hubs and the relay among the connected peers, and announces a change.
     pub(in crate::engine) fn update_hubs(&mut self) {
         let Some(uplinks) = &mut self.uplinks else { return };
-        if self.lifecycle != Lifecycle::Running {
+        if !self.lifecycle.is_running() {
             return;
         }
         let members = self.membership.list();

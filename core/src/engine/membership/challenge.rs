@@ -6,7 +6,7 @@
 //! never becomes active on this node.
 
 use crate::base::record::Record;
-use crate::engine::{Engine, Lifecycle};
+use crate::engine::Engine;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
@@ -18,7 +18,7 @@ impl<S: State> Engine<S> {
     /// Responds with a suspicion if this node cannot accept a peer's report that a member is alive. If the rate limiter
     /// denies that, the next comparison of the member lists repeats the report.
     pub(in crate::engine) fn challenge_outdated_report(&mut self, reported: &Member, from: &NodeId) {
-        if reported.status != Status::Alive || self.lifecycle != Lifecycle::Running {
+        if reported.status != Status::Alive || !self.lifecycle.is_running() {
             return;
         }
         let Some(incarnation) = self.incarnation_to_exceed(reported) else { return };

@@ -4,7 +4,7 @@
 
 use crate::base::role::PeerRole;
 use crate::config::INDIRECT_PROBES_MAX;
-use crate::engine::{Engine, Lifecycle};
+use crate::engine::Engine;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::detector::DetectorAction;
 use crate::membership::member::{ACCUSERS_MAX, Member, Status};
@@ -90,7 +90,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) {
         let is_linked = self.links.preferred(id).is_some();
         if is_linked
-            || self.lifecycle != Lifecycle::Running
+            || !self.lifecycle.is_running()
             || !self.membership.is_refused_dial_crash_evidence(id, &self.config)
         {
             return;
@@ -153,7 +153,7 @@ impl<S: State> Engine<S> {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
                 && record.incarnation >= incarnation
         });
-        if was_suspected && self.lifecycle == Lifecycle::Running && !self.skips_suspect_notification(peer) {
+        if was_suspected && self.lifecycle.is_running() && !self.skips_suspect_notification(peer) {
             self.outbox(peer).member_records.insert(peer.clone(), Cause::Correction);
         }
     }

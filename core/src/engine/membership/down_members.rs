@@ -8,8 +8,8 @@
 //! safe to include the records that the sender doubts because it was partitioned. The receiver doubts them too.
 
 use crate::base::record::Record;
+use crate::engine::Engine;
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle};
 use crate::id::NodeId;
 use crate::membership::{Member, Status};
 use crate::sort::sort_by;
@@ -24,9 +24,14 @@ use alloc::vec::Vec;
 /// members at different times.
 const REPEAT_ROUNDS: u64 = 8;
 
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct DownRecordsExchange {
+    last_response: Option<DownRecordsResponse>,
+}
+
 /// A node's latest response to a differing hash.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct DownRecordsResponse {
+struct DownRecordsResponse {
     sent_in_round: u64,
     /// The peer's hash.
     peer_down_members_hash: u32,
@@ -42,7 +47,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let round = self.stats.rounds;
-        if let Some(last) = self.last_down_records_response {
+        if let Some(last) = self.down_records.last_response {
             let pause = if last.peer_down_members_hash == hash { REPEAT_ROUNDS } else { 1 };
             if round < last.sent_in_round + pause {
                 return;
@@ -53,7 +58,7 @@ impl<S: State> Engine<S> {
         }
         let records = self.down_records_for_frame();
         if records.is_empty() || self.send_down_records(from, records) {
-            self.last_down_records_response =
+            self.down_records.last_response =
                 Some(DownRecordsResponse { sent_in_round: round, peer_down_members_hash: hash });
         }
     }
@@ -81,7 +86,7 @@ impl<S: State> Engine<S> {
     }
 
     pub(in crate::engine) fn exchanges_down_records(&self, peer: &NodeId) -> bool {
-        self.lifecycle == Lifecycle::Running
+        self.lifecycle.is_running()
             && self.role().may_report_on_members()
             && self.role_of(peer).may_report_on_members()
             && self.links.preferred(peer).is_some()

@@ -5,8 +5,8 @@
 //! instead. A node that has a record without the matching list requests the difference.
 
 use crate::base::record::Record;
+use crate::engine::Engine;
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle};
 use crate::id::{LinkId, NodeId};
 use crate::membership::instance_list::{InstanceList, InstancePatch, version_has_instance_list};
 use crate::membership::member::AHEAD_MAX;
@@ -143,9 +143,7 @@ impl<S: State> Engine<S> {
 
     /// Requests a member's list, unless that has been done in this round. The peer `source` probably has it.
     fn request_instance_list(&mut self, id: &NodeId, source: &NodeId) {
-        if self.lifecycle != Lifecycle::Running
-            || !self.instance_lists.requested_this_round.insert(id.clone())
-        {
+        if !self.lifecycle.is_running() || !self.instance_lists.requested_this_round.insert(id.clone()) {
             return;
         }
         if let Some(peer) = self.choose_instance_list_source(id, source) {

@@ -57,9 +57,17 @@ const TARGETS_MAX: usize = 64;
 #[error("the node is already leaving or has left")]
 pub struct LeaveError;
 
-/// The node's lifecycle state.
+/// Whether the node is running, leaving or stopped. `D` is the state's digest type.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Lifecycle<D> {
+    phase: Phase,
+    handoff_target: Option<HandoffTarget<D>>,
+    /// The result of the latest handoff.
+    unreplicated_key_count: u64,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) enum Lifecycle {
+enum Phase {
     Running,
     /// No remaining member is known to have all of this node's data yet.
     HandingOff(Handoff),
@@ -72,14 +80,14 @@ pub(in crate::engine) enum Lifecycle {
 
 /// The member that is receiving the handoff, and its latest digest.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct HandoffTarget<D> {
+struct HandoffTarget<D> {
     id: NodeId,
     digest: D,
 }
 
 /// The progress of a handoff.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::engine) struct Handoff {
+struct Handoff {
     /// When the handoff ends regardless of progress.
     hard_deadline: Instant,
     /// When the handoff ends unless there is further progress.
@@ -97,15 +105,32 @@ pub(in crate::engine) struct Handoff {
     fallback_status: Option<Status>,
 }
 
-impl Lifecycle {
+impl<D> Lifecycle<D> {
+    pub(in crate::engine) fn new() -> Self {
+        Self { phase: Phase::Running, handoff_target: None, unreplicated_key_count: 0 }
+    }
+
+    /// Returns `true` if the node is neither leaving nor stopped.
+    pub(in crate::engine) fn is_running(&self) -> bool {
+        matches!(self.phase, Phase::Running)
+    }
+
+    pub(in crate::engine) fn is_stopped(&self) -> bool {
+        matches!(self.phase, Phase::Stopped)
+    }
+
+    pub(in crate::engine) fn stop(&mut self) {
+        self.phase = Phase::Stopped;
+    }
+
     /// Returns when the next step of the leave is due.
     pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
-        match self {
-            Self::Running | Self::Stopped => None,
-            Self::HandingOff(handoff) => {
+        match &self.phase {
+            Phase::Running | Phase::Stopped => None,
+            Phase::HandingOff(handoff) => {
                 Some(handoff.hard_deadline.min(handoff.progress_deadline).min(handoff.retry_at))
             }
-            Self::Announcing { until } => Some(*until),
+            Phase::Announcing { until } => Some(*until),
         }
     }
 }
@@ -121,7 +146,7 @@ impl<S: State> Engine<S> {
     /// Like [`leave`](Self::leave), but the handoff may take up to `limit` while it makes progress. The node
     /// stops [`LEAVE_GRACE`] after that.
     pub fn leave_within(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase
             && handoff.fallback_status.take().is_some()
         {
             return Ok(());
@@ -141,7 +166,7 @@ impl<S: State> Engine<S> {
         fallback_status: Option<Status>,
         now: Instant,
     ) -> Result<(), LeaveError> {
-        if self.lifecycle != Lifecycle::Running {
+        if !self.lifecycle.is_running() {
             return Err(LeaveError);
         }
         self.advance_time(now);
@@ -149,7 +174,7 @@ impl<S: State> Engine<S> {
         // A peer that was unreachable a moment ago may have restarted.
         self.links.clear_backoffs();
         let notified = self.announce_own_status(Status::Leaving);
-        self.lifecycle = Lifecycle::HandingOff(Handoff {
+        self.lifecycle.phase = Phase::HandingOff(Handoff {
             hard_deadline: now + limit,
             progress_deadline: now + HANDOFF_TIMEOUT,
             retry_at: now + HANDOFF_RETRY,
@@ -169,19 +194,20 @@ impl<S: State> Engine<S> {
     /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
     /// leaving, has left, or has just stayed because of them. A copy on another leaving member does not count.
     pub fn unreplicated_keys(&self) -> u64 {
-        match self.lifecycle {
-            Lifecycle::HandingOff(_) => {
+        match self.lifecycle.phase {
+            Phase::HandingOff(_) => {
                 let may_stay = |member: &Member| member.id != self.config.id && member.status != Status::Left;
                 let may_stay = self.membership.list().iter().any(may_stay);
-                self.state.lacking(self.handoff_target.as_ref().map(|target| &target.digest), may_stay)
+                self.state
+                    .lacking(self.lifecycle.handoff_target.as_ref().map(|target| &target.digest), may_stay)
             }
-            _ => self.unreplicated_key_count,
+            _ => self.lifecycle.unreplicated_key_count,
         }
     }
 
     /// Announces the leave on a new link, because the peer may not know of it yet.
     pub(in crate::engine) fn announce_leave(&mut self, peer: &NodeId, now: Instant) {
-        if matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Stopped) {
+        if matches!(self.lifecycle.phase, Phase::Running | Phase::Stopped) {
             return;
         }
         let own = self.config.id.clone();
@@ -198,7 +224,7 @@ impl<S: State> Engine<S> {
         let Some(member) = self.membership.list().member(peer) else { return false };
         if member.is_outbound_only() {
             let is_selected =
-                matches!(&self.lifecycle, Lifecycle::HandingOff(handoff) if handoff.targets.contains(peer));
+                matches!(&self.lifecycle.phase, Phase::HandingOff(handoff) if handoff.targets.contains(peer));
             return is_selected && member.status.is_active();
         }
         member.is_in_tree() && self.role_of(peer).is_replica()
@@ -206,7 +232,7 @@ impl<S: State> Engine<S> {
 
     /// Adds connected outbound-only peers if no other target is active. They keep the data until they find another hub.
     fn select_outbound_only_targets(&mut self) {
-        let Lifecycle::HandingOff(handoff) = &self.lifecycle else { return };
+        let Phase::HandingOff(handoff) = &self.lifecycle.phase else { return };
         if handoff.targets.iter().any(|target| self.membership.list().is_active(target)) {
             return;
         }
@@ -219,7 +245,7 @@ impl<S: State> Engine<S> {
 
     /// Makes a member a handoff target.
     fn add_handoff_target(&mut self, peer: &NodeId) {
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle {
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase {
             handoff.targets.insert(peer.clone());
             handoff.requested_members.insert(peer.clone());
             self.request_handoff(peer);
@@ -240,7 +266,7 @@ impl<S: State> Engine<S> {
     /// Active members are tried first. Then come members that are down or have left, the most recent first,
     /// because they may have restarted without knowing any peer.
     fn select_handoff_targets(&mut self, now: Instant) {
-        while let Lifecycle::HandingOff(Handoff { targets, requested_members, .. }) = &self.lifecycle
+        while let Phase::HandingOff(Handoff { targets, requested_members, .. }) = &self.lifecycle.phase
             && targets.len() < CONCURRENT_TARGETS
             && requested_members.len() < TARGETS_MAX
         {
@@ -263,7 +289,7 @@ impl<S: State> Engine<S> {
             self.add_handoff_target(&next);
         }
         self.select_outbound_only_targets();
-        if let Lifecycle::HandingOff(handoff) = &self.lifecycle
+        if let Phase::HandingOff(handoff) = &self.lifecycle.phase
             && handoff.targets.is_empty()
             && !self.awaits_seed_for_handoff()
         {
@@ -284,7 +310,7 @@ impl<S: State> Engine<S> {
         if !self.awaits_seed_for_handoff() {
             return;
         }
-        let Lifecycle::HandingOff(handoff) = &mut self.lifecycle else { return };
+        let Phase::HandingOff(handoff) = &mut self.lifecycle.phase else { return };
         handoff.progress_deadline = now + HANDOFF_TIMEOUT;
         let seeds: Vec<_> = self.seeds.unanswered().cloned().collect();
         for address in seeds {
@@ -294,18 +320,18 @@ impl<S: State> Engine<S> {
 
     /// Replaces a handoff target that has rejected the link, has failed or is leaving too.
     pub(in crate::engine) fn on_handoff_target_lost(&mut self, peer: &NodeId, now: Instant) {
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase
             && handoff.targets.remove(peer)
         {
             handoff.responsive_targets.remove(peer);
-            self.handoff_target.take_if(|target| target.id == *peer);
+            self.lifecycle.handoff_target.take_if(|target| target.id == *peer);
             self.select_handoff_targets(now);
         }
     }
 
     /// Records that a peer has answered a status request.
     pub(in crate::engine) fn mark_handoff_target_responsive(&mut self, by: &NodeId) {
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase
             && handoff.targets.contains(by)
         {
             handoff.responsive_targets.insert(by.clone());
@@ -314,7 +340,7 @@ impl<S: State> Engine<S> {
 
     /// Records that a peer has all of this node's data. Completes the handoff if the peer is a live target.
     pub(in crate::engine) fn on_handoff_complete(&mut self, by: &NodeId, now: Instant) {
-        if let Lifecycle::HandingOff(handoff) = &self.lifecycle
+        if let Phase::HandingOff(handoff) = &self.lifecycle.phase
             && handoff.responsive_targets.contains(by)
             && self.can_accept_handoff(by)
         {
@@ -325,19 +351,19 @@ impl<S: State> Engine<S> {
     /// Records that a peer is about to receive data that it is missing, which extends the handoff.
     pub(in crate::engine) fn on_handoff_progress(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
         let can_accept_handoff = self.can_accept_handoff(by);
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase
             && handoff.responsive_targets.contains(by)
             && can_accept_handoff
         {
             handoff.progress_deadline = now + HANDOFF_TIMEOUT;
             handoff.retry_at = now + HANDOFF_RETRY;
-            self.handoff_target = Some(HandoffTarget { id: by.clone(), digest: theirs.clone() });
+            self.lifecycle.handoff_target = Some(HandoffTarget { id: by.clone(), digest: theirs.clone() });
         }
     }
 
     /// Hands off a write that was made during the leave, since there are no more gossip rounds.
     pub(in crate::engine) fn hand_off_late_write(&mut self) {
-        if self.lifecycle == Lifecycle::Running {
+        if self.lifecycle.is_running() {
             return;
         }
         for peer in self.links.peers() {
@@ -349,42 +375,42 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn advance_leave(&mut self, now: Instant) {
         self.dial_seeds_for_handoff(now);
         let receiving = self.links.peers_by_flow(&|flow| flow.is_congested(now) && flow.is_receipt_late(now));
-        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+        if let Phase::HandingOff(handoff) = &mut self.lifecycle.phase
             && receiving.iter().any(|peer| handoff.targets.contains(peer))
         {
             handoff.progress_deadline = now + HANDOFF_TIMEOUT;
         }
-        match &mut self.lifecycle {
-            Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.progress_deadline) => {
+        match &mut self.lifecycle.phase {
+            Phase::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.progress_deadline) => {
                 self.finish_handoff(false, now)
             }
-            Lifecycle::HandingOff(handoff) => {
+            Phase::HandingOff(handoff) => {
                 // Frequent requests would only lengthen the queue of a congested link.
                 handoff.retry_at =
                     now + if receiving.is_empty() { HANDOFF_RETRY } else { HANDOFF_TIMEOUT / 2 };
                 let targets = handoff.targets.clone();
                 targets.iter().for_each(|peer| self.request_handoff(peer));
             }
-            Lifecycle::Announcing { .. } => self.stop(CloseCode::GoingAway, "the node has left the cluster"),
-            Lifecycle::Running | Lifecycle::Stopped => {}
+            Phase::Announcing { .. } => self.stop(CloseCode::GoingAway, "the node has left the cluster"),
+            Phase::Running | Phase::Stopped => {}
         }
     }
 
     fn finish_handoff(&mut self, is_complete: bool, now: Instant) {
-        self.unreplicated_key_count = if is_complete { 0 } else { self.unreplicated_keys() };
-        if let Lifecycle::HandingOff(Handoff { fallback_status: Some(status), .. }) = self.lifecycle
-            && self.unreplicated_key_count > 0
+        self.lifecycle.unreplicated_key_count = if is_complete { 0 } else { self.unreplicated_keys() };
+        if let Phase::HandingOff(Handoff { fallback_status: Some(status), .. }) = self.lifecycle.phase
+            && self.lifecycle.unreplicated_key_count > 0
         {
             return self.resume_membership(status);
         }
-        self.lifecycle = Lifecycle::Announcing { until: now + LEAVE_GRACE };
+        self.lifecycle.phase = Phase::Announcing { until: now + LEAVE_GRACE };
         self.announce_own_status(Status::Left);
     }
 
     /// Ends a leave. The new incarnation overrides the `Leaving` record, and a `Left` that peers may have derived from it.
     fn resume_membership(&mut self, status: Status) {
-        self.lifecycle = Lifecycle::Running;
-        self.handoff_target = None;
+        self.lifecycle.phase = Phase::Running;
+        self.lifecycle.handoff_target = None;
         let own = self.membership.own();
         let incarnation = own.incarnation.next();
         self.merge_and_broadcast_member(Member { status, incarnation, ..own.clone() }, None);

@@ -1,16 +1,15 @@
 //! Applies member records and their consequences for links, outboxes and the broadcast topology. The merge rules are in
 //! [`membership`](crate::membership).
 
+use crate::engine::Engine;
 use crate::engine::event::Event;
-use crate::engine::{Engine, Lifecycle};
-use crate::id::{Address, Incarnation, NodeId};
+use crate::id::{Incarnation, NodeId};
 use crate::membership::list::News;
-use crate::membership::{DeathReportVerdict, InactiveAction, Member, OwnRecordVerdict, Status};
+use crate::membership::{InactiveAction, Member, Status};
 use crate::ordered::Map;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, CloseReason, JOINS, MemberUpdate};
+use crate::wire::MemberUpdate;
 
 /// How long a removed member stays in the list as `Left`, so that the removal reaches all nodes. Gossip
 /// normally takes seconds.
@@ -85,7 +84,7 @@ impl<S: State> Engine<S> {
         let before = before.as_deref();
         let id = &after.id;
         self.broadcast.on_member_changed(&self.config.id, self.membership.list(), (before, &after), self.now);
-        self.saved_contacts.retain(|address| Some(address) != after.address.as_ref());
+        self.saved_contacts.on_member_listed(&after);
         self.start_outbound_only_checks(&after);
         let incarnation = after.incarnation;
         let status = after.status;
@@ -115,7 +114,7 @@ impl<S: State> Engine<S> {
             self.close_links_to_down_member(id);
         }
         if !status.is_active() {
-            self.status_reports.remove(id);
+            self.status_reports.forget(id);
             self.outboxes.clear(id);
             self.on_handoff_target_lost(id, self.now);
         }
@@ -148,7 +147,7 @@ impl<S: State> Engine<S> {
     fn purge_member(&mut self, id: &NodeId) {
         self.membership.purge(id);
         self.instance_lists.forget(id);
-        self.status_reports.remove(id);
+        self.status_reports.forget(id);
         self.outboxes.remove(id);
         self.links.forget(id);
         self.divergence.forget(id);

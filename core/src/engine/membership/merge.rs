@@ -44,8 +44,6 @@ const REPORTED_MAX: usize = 8;
 pub(in crate::engine) struct ClusterMergeDetection {
     started_at: Instant,
     was_started_with_seeds: bool,
-    /// Addresses of the members that the previous generation of this node knew.
-    pub(in crate::engine) addresses_before_restart: Vec<Address>,
     /// The origin of this node's data: hashes of the oldest writers' names, from this node's store and from
     /// peers. The latest additions come last.
     oldest_writer_hashes: Vec<u32>,
@@ -117,9 +115,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let is_known = self.membership.is_listed_or_purged(&peer.id)
-            || peer.address.as_ref().is_some_and(|address| {
-                self.cluster_merge_detection.addresses_before_restart.contains(address)
-            });
+            || peer.address.as_ref().is_some_and(|address| self.saved_contacts.contains(address));
         if !is_known {
             self.links.set_first_contact(link, true);
         } else if features & wire::JOINS == 0 {
@@ -150,7 +146,8 @@ impl<S: State> Engine<S> {
             return;
         }
         let ours = &self.cluster_merge_detection.oldest_writer_hashes;
-        let is_admitted = self.cluster_fingerprint.is_some() && self.links.supports(from, wire::IDENTITIES);
+        let is_admitted =
+            self.guard.cluster_fingerprint().is_some() && self.links.supports(from, wire::IDENTITIES);
         // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
         // with hashes that this node adopted from another peer.
         if !is_admitted

@@ -12,6 +12,18 @@ use crate::transport::links::DialTarget;
 use crate::wire::Cause;
 use alloc::vec::Vec;
 
+/// The attempt of the current round to reach a lost member.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct LostMemberProbe {
+    target: Option<NodeId>,
+}
+
+impl LostMemberProbe {
+    pub(in crate::engine) fn is_for(&self, id: &NodeId) -> bool {
+        self.target.as_ref() == Some(id)
+    }
+}
+
 impl<S: State> Engine<S> {
     /// Probes a random sample of the suspects.
     pub(in crate::engine) fn probe_suspects(&mut self) {
@@ -37,14 +49,14 @@ impl<S: State> Engine<S> {
 
     /// Stops dialling the down member that the previous round selected, and selects another one.
     pub(in crate::engine) fn probe_next_lost_member(&mut self) {
-        if let Some(last) = self.probed_lost_member.take()
+        if let Some(last) = self.lost_member_probe.target.take()
             && !self.membership.list().is_active(&last)
             && self.links.preferred(&last).is_none()
         {
             self.outboxes.clear(&last);
         }
-        self.probed_lost_member = self.membership.pick_lost_member(self.stats.rounds, &mut self.rng);
-        if let Some(id) = self.probed_lost_member.clone() {
+        self.lost_member_probe.target = self.membership.pick_lost_member(self.stats.rounds, &mut self.rng);
+        if let Some(id) = self.lost_member_probe.target.clone() {
             self.outbox(&id).queue_summary(Hashes::All, Cause::Return);
         }
     }

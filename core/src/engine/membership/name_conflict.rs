@@ -6,24 +6,33 @@
 //! handles conflicts between two existing members, for example after a partition.
 
 use crate::base::record::Record;
+use crate::engine::Engine;
 use crate::engine::event::Event;
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle};
 use crate::id::{Address, Generation, Incarnation, LinkId, NodeId};
 use crate::membership::member::{Member, Status};
 use crate::state::State;
 use crate::sync::Hashes;
 use crate::time::Instant;
-use crate::wire::{self, Cause, CloseCode, CloseReason, Hello, Message};
+use crate::wire::{self, Cause, CloseCode, CloseReason, Hello, Message, MessageKind};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// Maximum number of frames buffered for a waiting node. A node that has received no response sends fewer.
 const FRAMES_MAX: usize = 16;
 
+/// Whether this node has been admitted under its name, and the nodes that wait to be admitted under theirs.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Admission {
+    is_admitted: bool,
+    /// The address of another node with this node's name, as reported before this node was admitted.
+    conflicting_address: Option<Address>,
+    claimants: Vec<NameClaimant>,
+}
+
 /// A joining node whose handshake is suspended.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct NameClaimant {
+struct NameClaimant {
     link: LinkId,
     hello: Hello,
     hello_size_bytes: usize,
@@ -31,6 +40,45 @@ pub(in crate::engine) struct NameClaimant {
     buffered_frames: Vec<Bytes>,
     /// When the node is admitted if the member has not responded.
     admit_at: Instant,
+}
+
+impl Admission {
+    /// Creates the state of a starting node. A node without seeds is admitted from the start.
+    pub(in crate::engine) fn new(has_seeds: bool) -> Self {
+        Self { is_admitted: !has_seeds, conflicting_address: None, claimants: Vec::new() }
+    }
+
+    pub(in crate::engine) fn is_admitted(&self) -> bool {
+        self.is_admitted
+    }
+
+    pub(in crate::engine) fn conflicting_address(&self) -> Option<Address> {
+        self.conflicting_address.clone()
+    }
+
+    /// Makes this node a joining node again. If its name is in use in the new cluster, it gives up the name, even if it
+    /// started first.
+    pub(in crate::engine) fn start_joining(&mut self) {
+        self.is_admitted = false;
+    }
+
+    /// Records a message from a peer. Member records do not show that the peer has admitted this node, because it also
+    /// sends them before it rejects a node whose name is in use.
+    pub(in crate::engine) fn on_message(&mut self, kind: MessageKind) {
+        self.is_admitted |= kind != MessageKind::Members;
+    }
+
+    /// Records a received record with this node's name.
+    pub(in crate::engine) fn on_own_record(&mut self, received: &Member, own: &Member) {
+        if !self.is_admitted && received.address != own.address {
+            self.conflicting_address.clone_from(&received.address);
+        }
+    }
+
+    /// Returns when the next waiting node is admitted.
+    pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
+        self.claimants.iter().map(|claimant| claimant.admit_at).min()
+    }
 }
 
 impl<S: State> Engine<S> {
@@ -71,7 +119,7 @@ impl<S: State> Engine<S> {
         }
         let until = self.now + self.config.tuning.probe_us;
         // A node can arrive on several links, for example through a seed's name and a saved address.
-        self.name_claimants.push(NameClaimant {
+        self.admission.claimants.push(NameClaimant {
             link,
             hello: hello.clone(),
             hello_size_bytes: bytes,
@@ -94,7 +142,7 @@ impl<S: State> Engine<S> {
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
     pub(in crate::engine) fn buffer_name_claimant_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
-        let claimant = self.name_claimants.iter_mut().find(|claimant| claimant.link == link);
+        let claimant = self.admission.claimants.iter_mut().find(|claimant| claimant.link == link);
         let claimant = claimant.filter(|claimant| claimant.buffered_frames.len() < FRAMES_MAX);
         claimant.map(|claimant| claimant.buffered_frames.push(frame.clone())).is_some()
     }
@@ -129,17 +177,12 @@ impl<S: State> Engine<S> {
     }
 
     fn take_name_claimants(&mut self, name: &NodeId) -> Vec<NameClaimant> {
-        self.name_claimants.extract_if(.., |claimant| claimant.hello.node == *name).collect()
-    }
-
-    /// Returns when the next waiting node is admitted.
-    pub(in crate::engine) fn name_claimants_deadline(&self) -> Option<Instant> {
-        self.name_claimants.iter().map(|claimant| claimant.admit_at).min()
+        self.admission.claimants.extract_if(.., |claimant| claimant.hello.node == *name).collect()
     }
 
     /// Admits the nodes whose wait has expired.
     pub(in crate::engine) fn admit_overdue_name_claimants(&mut self, now: Instant) {
-        while let Some(due) = self.name_claimants.iter().find(|claimant| now >= claimant.admit_at) {
+        while let Some(due) = self.admission.claimants.iter().find(|claimant| now >= claimant.admit_at) {
             self.admit_name_claimant(&due.hello.node.clone());
         }
     }
@@ -154,7 +197,7 @@ impl<S: State> Engine<S> {
             }
             return CloseReason::new(CloseCode::Myself, "a node dialled itself");
         }
-        if self.lifecycle != Lifecycle::Running {
+        if !self.lifecycle.is_running() {
             return CloseReason::new(
                 CloseCode::GoingAway,
                 "this node is leaving; its name will be free soon",
@@ -162,7 +205,7 @@ impl<S: State> Engine<S> {
         }
         let Member { incarnation, generation, address, .. } = greeting;
         // An admitted member keeps its name against a joining node. Otherwise the earlier generation wins.
-        let gives_up = match (self.is_admitted_to_cluster, features & wire::JOINS != 0) {
+        let gives_up = match (self.admission.is_admitted(), features & wire::JOINS != 0) {
             (true, true) => false,
             (false, false) => true,
             _ => (generation, &address) < (own.generation, &own.address),

@@ -4,7 +4,7 @@
 
 use crate::base::record::Record;
 use crate::base::role::PeerRole;
-use crate::engine::{Engine, Lifecycle};
+use crate::engine::Engine;
 use crate::hash::StateHash;
 use crate::id::NodeId;
 use crate::membership::list::{MEMBERS_MAX, is_valid_bucket_count};
@@ -147,7 +147,7 @@ impl<S: State> Engine<S> {
     /// Only the member can resolve this, by refuting the record, so this node sends it the record or dials
     /// it. Nothing is done while the list is changing, because the refutation is then probably in transit.
     fn on_disputed_death(&mut self, id: &NodeId, from: &NodeId) {
-        if self.lifecycle != Lifecycle::Running
+        if !self.lifecycle.is_running()
             || !self.broadcast.throttle.is_member_list_stable(self.throttle_inputs(), self.now)
         {
             return;
@@ -179,10 +179,8 @@ impl<S: State> Engine<S> {
     /// Handles a received record about this node. Returns `true` if it was refuted.
     fn on_own_record(&mut self, record: Member) -> bool {
         let own = self.membership.own();
-        if !self.is_admitted_to_cluster && record.address != own.address {
-            self.name_conflict_address.clone_from(&record.address);
-        }
-        if self.lifecycle != Lifecycle::Running || !record.adds_to(own) {
+        self.admission.on_own_record(&record, own);
+        if !self.lifecycle.is_running() || !record.adds_to(own) {
             return false;
         }
         if record.metadata.version >= own.metadata.version && record.metadata != own.metadata {
@@ -212,7 +210,7 @@ impl<S: State> Engine<S> {
     fn refute_suspicion(&mut self, record: &Member, from: &NodeId) {
         let is_refuted =
             record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
-        if is_refuted && self.lifecycle == Lifecycle::Running && !self.config.tuning.strategy.is_eager() {
+        if is_refuted && self.lifecycle.is_running() && !self.config.tuning.strategy.is_eager() {
             self.outbox(from).member_records.insert(record.id.clone(), Cause::Correction);
         }
     }

@@ -6,6 +6,7 @@
 use crate::engine::{Engine, Notice};
 use crate::id::{Generation, NodeId};
 use crate::membership::Status;
+use crate::ordered::Map;
 use crate::state::State;
 use crate::time::Instant;
 use crate::wire::{Cause, Message};
@@ -23,9 +24,23 @@ const DISPUTE_ROUNDS: u64 = 2;
 /// Number of rounds between the reports with which a node makes its peers announce all writes.
 const REPORT_ROUNDS: u64 = 16;
 
+/// The evidence that members are alive, but cannot be dialled.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct Undiallable {
+    failed_dials: Map<NodeId, FailedDials>,
+    /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
+    disputed_death_probe_rounds: Map<NodeId, u64>,
+}
+
+impl Undiallable {
+    pub(in crate::engine) fn on_link_up(&mut self, peer: &NodeId) {
+        self.failed_dials.remove(peer);
+    }
+}
+
 /// The dials of one member that have failed since it last had a link.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct FailedDials {
+struct FailedDials {
     member_generation: Generation,
     first_at: Instant,
     last_at: Instant,
@@ -36,7 +51,11 @@ pub(in crate::engine) struct FailedDials {
 impl<S: State> Engine<S> {
     /// Returns the members that are alive, but that this node has been unable to dial for several probe periods.
     pub fn undiallable_members(&self) -> impl Iterator<Item = &NodeId> {
-        self.failed_dials.iter().filter(|(_, dials)| dials.is_reported_undiallable).map(|(id, _)| id)
+        self.undiallable
+            .failed_dials
+            .iter()
+            .filter(|(_, dials)| dials.is_reported_undiallable)
+            .map(|(id, _)| id)
     }
 
     /// Records that a dial failed, or reached another node.
@@ -52,7 +71,7 @@ impl<S: State> Engine<S> {
             last_failure_round: 0,
             is_reported_undiallable: false,
         };
-        let dials = self.failed_dials.or_insert_with(id.clone(), || first);
+        let dials = self.undiallable.failed_dials.or_insert_with(id.clone(), || first);
         dials.last_at = now;
         dials.last_failure_round = self.stats.rounds;
     }
@@ -61,8 +80,10 @@ impl<S: State> Engine<S> {
     /// resolved that dispute.
     pub(in crate::engine) fn verify_death_through_peer(&mut self, id: &NodeId, peer: &NodeId) {
         let round = self.stats.rounds;
-        let next_round =
-            self.disputed_death_probe_rounds.or_insert_with(id.clone(), || round + DISPUTE_ROUNDS);
+        let next_round = self
+            .undiallable
+            .disputed_death_probe_rounds
+            .or_insert_with(id.clone(), || round + DISPUTE_ROUNDS);
         if round >= *next_round {
             *next_round = round + 1;
             self.send_control(peer, Message::ProbeRequest { target: id.clone() }, Cause::Indirect);
@@ -71,18 +92,19 @@ impl<S: State> Engine<S> {
 
     /// Handles a successful indirect probe. If the member's failure is disputed, the next report revives it.
     pub(in crate::engine) fn settle_disputed_death(&mut self, id: &NodeId) {
-        if self.disputed_death_probe_rounds.remove(id).is_some() {
+        if self.undiallable.disputed_death_probe_rounds.remove(id).is_some() {
             self.membership.mark_death_unconfirmed(id);
         }
     }
 
     /// Updates the set of undiallable members. Called once per round.
     pub(in crate::engine) fn update_undiallable_members(&mut self, now: Instant) {
-        self.disputed_death_probe_rounds
+        self.undiallable
+            .disputed_death_probe_rounds
             .retain(|id, _| self.membership.list().status(id) == Some(Status::Down));
         let is_first_report = self.undiallable_members().next().is_none();
         let mut notices = Vec::new();
-        self.failed_dials.retain(|id, dials| {
+        self.undiallable.failed_dials.retain(|id, dials| {
             let Some(member) = self.membership.list().member(id) else { return false };
             let Some(address) = &member.address else { return false };
             if !member.status.is_active() || member.generation != dials.member_generation {

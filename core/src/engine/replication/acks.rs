@@ -5,13 +5,15 @@
 //! more peers if the responses are late.
 
 use crate::engine::send::OutgoingMessage;
-use crate::engine::{Engine, Lifecycle, Notice};
+use crate::engine::{Engine, Notice};
 use crate::id::{NodeId, Writer};
 use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::sync::Hashes;
-use crate::sync::acks::{ACKS_TIMEOUT, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
+use crate::sync::acks::{
+    ACKS_TIMEOUT, AckId, AckRequests, AckResponse, AckWait, AckWaits, Acknowledgers, SLOW_AFTER,
+};
 use crate::time::{Duration, Instant};
 use crate::wire::{Cause, Extensions, Signal, WritePrefix};
 use alloc::vec::Vec;
@@ -42,6 +44,32 @@ const STAGES: [AckPeerSelectionStage; 4] = [
     },
 ];
 
+/// The acknowledgements that this node waits for, and those that its peers have requested.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct Acks {
+    waits: AckWaits,
+    requests: AckRequests,
+}
+
+impl Acks {
+    /// Discards a peer's acknowledgements when a link to it opens or closes, because it may have restarted without its data.
+    pub(in crate::engine) fn on_link_changed(&mut self, peer: &NodeId, now: Instant) {
+        self.waits.discard_peer_acks(peer, now);
+    }
+
+    pub(in crate::engine) fn on_store_replaced(&mut self) {
+        self.waits.forget_dependencies();
+    }
+
+    pub(in crate::engine) fn wait_deadline(&self) -> Option<Instant> {
+        self.waits.deadline()
+    }
+
+    pub(in crate::engine) fn request_deadline(&self) -> Option<Instant> {
+        self.requests.deadline()
+    }
+}
+
 impl<S: State> Engine<S> {
     /// Starts waiting until `count` other nodes have received all writes that this node has made so far.
     ///
@@ -66,8 +94,8 @@ impl<S: State> Engine<S> {
         self.advance_time(now);
         let prefix = self.own_write_prefix();
         let dependencies = self.state.take_dependencies();
-        let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, acknowledgers, now);
-        if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
+        let id = self.acks.waits.begin(prefix.unwrap_or_default(), dependencies, count, acknowledgers, now);
+        if prefix.is_none() || self.lifecycle.is_stopped() {
             self.finish_ack_waits(true, now);
         }
         id
@@ -82,7 +110,7 @@ impl<S: State> Engine<S> {
     /// Handles the request for an acknowledgement in a frame's extensions, if there is one.
     pub(in crate::engine) fn on_ack_request(&mut self, from: &NodeId, extensions: Extensions, now: Instant) {
         if let Some(request) = extensions.ack_request {
-            self.ack_requests.on_request(from, request, extensions.ack_dependencies, now);
+            self.acks.requests.on_request(from, request, extensions.ack_dependencies, now);
         }
     }
 
@@ -94,7 +122,7 @@ impl<S: State> Engine<S> {
         dependency_revision: u64,
         now: Instant,
     ) {
-        self.ack_waits.on_ack(from, writes, dependency_revision, now);
+        self.acks.waits.on_ack(from, writes, dependency_revision, now);
         if self.outboxes.get(from).is_some_and(|outbox| outbox.is_ack_request_pending) {
             self.outboxes.schedule_flush(from);
         }
@@ -102,18 +130,18 @@ impl<S: State> Engine<S> {
 
     /// Queues the requests that are due, and ends the waits that are complete.
     pub(in crate::engine) fn advance_ack_waits(&mut self, now: Instant) {
-        if self.ack_waits.waits.is_empty() {
+        if self.acks.waits.waits.is_empty() {
             return;
         }
         // After a restore from a snapshot, peers may have other writes under the same sequence numbers. Their
         // acknowledgements mean nothing until the state has confirmed its writes, or has renumbered them.
         let prefix = self.own_write_prefix().unwrap_or_default();
         let is_confirmed = self.state.may_tell();
-        if !is_confirmed || prefix.generation != self.ack_waits.own_writer_generation() {
-            self.ack_waits.restart_all_waits(prefix, now);
+        if !is_confirmed || prefix.generation != self.acks.waits.own_writer_generation() {
+            self.acks.waits.restart_all_waits(prefix, now);
         }
-        for index in 0..self.ack_waits.waits.len() {
-            let wait = self.ack_waits.waits[index].clone();
+        for index in 0..self.acks.waits.waits.len() {
+            let wait = self.acks.waits.waits[index].clone();
             if wait.reselect_peers_at > now {
                 continue;
             }
@@ -122,25 +150,25 @@ impl<S: State> Engine<S> {
             let peers = self.select_acknowledgers(&wait, stage, now);
             if is_confirmed {
                 for peer in &peers {
-                    if self.ack_waits.request_ack(peer, &wait, stage.extra_dials > 0, now) {
+                    if self.acks.waits.request_ack(peer, &wait, stage.extra_dials > 0, now) {
                         self.outbox(peer).is_ack_request_pending = true;
                     }
                 }
             }
             let next_at = wait.started_at + STAGES.get(next).map_or(ACKS_TIMEOUT, |stage| stage.starts_after);
-            let wait = &mut self.ack_waits.waits[index];
+            let wait = &mut self.acks.waits.waits[index];
             wait.acks_to_finish = wait.requested_acks.min(peers.len() as u32);
             wait.reselect_peers_at = if is_confirmed { next_at } else { now + SLOW_AFTER };
         }
         self.finish_ack_waits(false, now);
-        self.ack_waits.remove_unlinked_peers(|peer| self.links.is_linked_or_dialling(peer));
+        self.acks.waits.remove_unlinked_peers(|peer| self.links.is_linked_or_dialling(peer));
     }
 
     /// Ends and reports the waits that are complete, or all waits if `all` is set.
     pub(in crate::engine) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
         let members = self.membership.list();
         let is_outbound_only = |id: &NodeId| members.member(id).is_some_and(Member::is_outbound_only);
-        for (id, acks) in self.ack_waits.finish(all, is_outbound_only, now) {
+        for (id, acks) in self.acks.waits.finish(all, is_outbound_only, now) {
             self.queue_notice(Notice::Acks { id, acks });
         }
     }
@@ -171,7 +199,7 @@ impl<S: State> Engine<S> {
         // so that different writers choose different peers.
         let rank = |member: &Member| {
             let id = &member.id;
-            let is_slow = member.status == Status::Suspect || self.ack_waits.is_slow(id, now);
+            let is_slow = member.status == Status::Suspect || self.acks.waits.is_slow(id, now);
             let is_indirect = targets.iter().all(|(target, _)| target != id);
             (is_slow, is_indirect, id < own, id.clone())
         };
@@ -193,21 +221,21 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| outbox.is_ack_request_pending)
             && self.config.ack_limit.is_exempt_from_limiter(&self.config.tuning)
-            && self.ack_waits.is_ready_for_request(peer)
+            && self.acks.waits.is_ready_for_request(peer)
     }
 
     /// Adds the pending request for `peer` to a message's extensions.
     pub(in crate::engine) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
-        let Some(request) = self.ack_waits.take_request(peer) else { return };
+        let Some(request) = self.acks.waits.take_request(peer) else { return };
         extensions.ack_request = Some(request);
-        extensions.ack_dependencies = self.ack_waits.take_dependency_request(peer);
+        extensions.ack_dependencies = self.acks.waits.take_dependency_request(peer);
     }
 
     /// Acknowledges the requested writes that have arrived, and starts anti-entropy for those that are late.
     pub(in crate::engine) fn respond_to_ack_requests(&mut self, now: Instant) {
-        for (peer, mut request) in core::mem::take(&mut self.ack_requests.0) {
+        for (peer, mut request) in core::mem::take(&mut self.acks.requests.0) {
             // A leaving node is about to discard its copy.
-            if self.lifecycle != Lifecycle::Running {
+            if !self.lifecycle.is_running() {
                 continue;
             }
             let Some(link) = self.links.preferred(&peer) else { continue };
@@ -235,7 +263,7 @@ impl<S: State> Engine<S> {
                 }
             }
             if !request.is_answered() {
-                self.ack_requests.0.insert(peer, request);
+                self.acks.requests.0.insert(peer, request);
             }
         }
     }

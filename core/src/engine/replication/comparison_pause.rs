@@ -26,7 +26,7 @@ pub(in crate::engine) struct ComparisonPause {
     digest_bytes: usize,
     last_comparison: Option<HubComparison>,
     /// Whether a comparison has been postponed. A metered node would otherwise wait for its next heartbeat.
-    pub(in crate::engine) has_postponed: bool,
+    has_postponed: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -46,6 +46,11 @@ impl ComparisonPause {
         if self.digest_bytes >= LARGE_DIGEST_BYTES {
             self.last_comparison = Some(HubComparison { hub: hub.clone(), at: now });
         }
+    }
+
+    /// Returns `true` if a comparison has been postponed since the last call.
+    pub(in crate::engine) fn take_postponed(&mut self) -> bool {
+        core::mem::take(&mut self.has_postponed)
     }
 
     /// Allows the next comparison immediately.

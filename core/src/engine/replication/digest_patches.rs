@@ -14,8 +14,8 @@ use crate::wire::{
 use bytes::Bytes;
 
 impl<S: State> Engine<S> {
-    /// Returns the frame to send in place of the latest frame, which is a digest.
-    pub(in crate::engine) fn patch_digest(&mut self, id: LinkId, digest: Bytes) -> Bytes {
+    /// Returns the frame to send in place of the digest frame with this number.
+    pub(in crate::engine) fn patch_digest(&mut self, id: LinkId, number: u64, digest: Bytes) -> Bytes {
         let is_outbound_only = self.is_outbound_only();
         let Some(link) = self.links.get_mut(id) else { return digest };
         let is_accepted = link.codec == Codec::Postcard;
@@ -24,7 +24,7 @@ impl<S: State> Engine<S> {
             return digest;
         }
         let extensions = Signal::DigestPatch(link.digest_dictionary.encode(&digest)).into_extensions();
-        let frame = Frame { number: self.last_frame_number, message: MessageOf::<S>::empty() };
+        let frame = Frame { number, message: MessageOf::<S>::empty() };
         wire::encode_with_extensions(&frame, &extensions, Codec::Postcard)
             .expect("a patch contains only bytes")
     }

@@ -7,7 +7,7 @@ use crate::broadcast::AssignedRange;
 use crate::broadcast::router::{Peers, Router, Targets};
 use crate::broadcast::throttle::ThrottleInputs;
 use crate::config::Mode;
-use crate::engine::{Engine, Lifecycle};
+use crate::engine::Engine;
 use crate::id::NodeId;
 use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
@@ -221,7 +221,7 @@ impl<S: State> Engine<S> {
 
     /// Dials the neighbours that are not connected.
     pub(in crate::engine) fn dial_neighbours(&mut self, now: Instant) {
-        if self.lifecycle != Lifecycle::Running {
+        if !self.lifecycle.is_running() {
             return;
         }
         self.broadcast.refresh_zones(self.membership.list(), &self.config.tuning);

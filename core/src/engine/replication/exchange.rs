@@ -1,24 +1,15 @@
 //! Handles received data: the anti-entropy exchange of summaries, digests and deltas, and rumors.
 
-use crate::base::record::Record;
-use crate::base::role::PeerRole;
-use crate::broadcast::NEWS_MAX;
 use crate::config::Mode;
+use crate::engine::Engine;
 use crate::engine::event::Event;
-use crate::engine::{Engine, Lifecycle, MessageOf};
 use crate::hash::StateHash;
-use crate::id::{LinkId, NodeId, Writer};
-use crate::membership::list::{MEMBERS_MAX, is_valid_bucket_count};
-use crate::membership::member::{AHEAD_MAX, Status};
-use crate::sort::sort;
+use crate::id::{NodeId, Writer};
+use crate::membership::member::Status;
 use crate::state::{Comparison, InvalidDelta, Merged, State};
-use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
 use crate::sync::{Hashes, PendingDelta};
 use crate::time::Instant;
-use crate::wire::{
-    Cause, CloseCode, CloseReason, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, SyncFlag,
-};
-use alloc::vec::Vec;
+use crate::wire::{Cause, CloseCode, CloseReason, Extensions, Message, SyncFlag};
 
 impl<S: State> Engine<S> {
     /// Merges a rumor, and forwards its new writes up to the member `until`. Returns `true` if there were any.
@@ -70,19 +61,9 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Requests the data that was discarded after the process was suspended. The request waits until
-    /// discarding has ended, because the response would otherwise be discarded too.
-    pub(in crate::engine) fn request_data_discarded_on_resume(&mut self, now: Instant) {
-        if now >= self.frames_may_be_stale_until {
-            for peer in core::mem::take(&mut self.peers_with_discarded_data) {
-                self.outbox(&peer).queue_summary(Hashes::All, Cause::Missed);
-            }
-        }
-    }
-
     /// Queries a peer for its expiry times if the state needs them. Equal hashes do not show that those times agree.
     pub(in crate::engine) fn queue_expiry_query(&mut self, peer: &NodeId, now: Instant) {
-        if !self.state.is_expiry_query_due(peer, now) || self.lifecycle != Lifecycle::Running {
+        if !self.state.is_expiry_query_due(peer, now) || !self.lifecycle.is_running() {
             return;
         }
         let is_alive = self.membership.list().status(peer) == Some(Status::Alive);
@@ -178,7 +159,7 @@ impl<S: State> Engine<S> {
         let lacks = mode.pulls()
             && older
             && !must_yield
-            && self.lifecycle == Lifecycle::Running
+            && self.lifecycle.is_running()
             && !self.repairs.awaits_response_from(from, now);
         let pull = lacks && self.may_start_repair_from(from, now);
         if pull {
@@ -224,8 +205,7 @@ impl<S: State> Engine<S> {
         } else {
             // While writes continue, no two stores may ever be equal, so the last batch also counts.
             if is_page && merged.more.is_none() && self.role_of(from).is_replica() {
-                self.caught_up_at = Some(now);
-                self.stall_detector.on_repaired(from);
+                self.record_catch_up(from, now);
             }
             if merged.more.is_some() {
                 self.stall_detector.on_progress(now);

@@ -5,7 +5,7 @@
 //! too. It refutes blindly, and the sender vouches for it. A receiver that loses power during a batch is detected that much later.
 
 use crate::config::BatchSize;
-use crate::engine::{Engine, Lifecycle};
+use crate::engine::Engine;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::time::{Duration, Instant};
@@ -19,6 +19,18 @@ const BATCH_BUDGET_BYTES: u64 = 4 << 20;
 /// Time for which one frame must have been the only incoming data before the downlink counts as blocked. It is also the interval
 /// between refutations, and is half of the shortest suspicion timeout at the default settings.
 const BLOCKED_AFTER: Duration = Duration::from_secs(2);
+
+/// The refutations of suspicions that this node could not receive.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct BlindRefutations {
+    last_at: Instant,
+}
+
+impl BlindRefutations {
+    pub(in crate::engine) fn new(now: Instant) -> Self {
+        Self { last_at: now }
+    }
+}
 
 impl<S: State> Engine<S> {
     /// Returns the size to which the next repair batch for the peer may grow, or 0 if it may not.
@@ -39,16 +51,16 @@ impl<S: State> Engine<S> {
         // The hubs of an outbound-only node ask each other, and one of them is the sender.
         if self.config.batch_size == BatchSize::Fixed
             || !self.role().is_diallable()
-            || self.lifecycle != Lifecycle::Running
+            || !self.lifecycle.is_running()
         {
             return;
         }
         let Some(slow_since) = self.links.get(id).and_then(|link| link.flow.slow_frame_since) else { return };
         let alone_since = slow_since.max(self.links.last_received_except_on(id));
-        if now < alone_since.max(self.last_blind_refutation_at) + BLOCKED_AFTER {
+        if now < alone_since.max(self.blind_refutations.last_at) + BLOCKED_AFTER {
             return;
         }
-        self.last_blind_refutation_at = now;
+        self.blind_refutations.last_at = now;
         let members: Vec<NodeId> = self.members().iter().map(|member| member.id.clone()).collect();
         for member in members {
             self.membership.detector.restart_timers(&member, &self.config.tuning, now);

@@ -13,6 +13,12 @@ use crate::transport::seeds::Seed;
 use crate::wire::SyncFlag;
 use alloc::vec::Vec;
 
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct CatchUp {
+    /// When the store last had everything that a peer had.
+    last_at: Option<Instant>,
+}
+
 impl<S: State> Engine<S> {
     /// Returns the state and progress of the first sync. Each change of state is also reported as
     /// [`Notice::Sync`].
@@ -71,7 +77,7 @@ impl<S: State> Engine<S> {
     /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn has_met_cluster(&self) -> bool {
-        self.caught_up_at.is_some() || !self.has_other_seed()
+        self.catch_up.last_at.is_some() || !self.has_other_seed()
     }
 
     /// Returns `true` if the store may be empty only because the node has reached no seed. A node that is one of its
@@ -209,14 +215,14 @@ impl<S: State> Engine<S> {
     /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn caught_up_at(&self) -> Option<Instant> {
-        self.caught_up_at
+        self.catch_up.last_at
     }
 
     /// Returns the details if this node has lacked a peer's writes for a minute, and has made no progress. A typical cause is a path
     /// that drops large packets.
     pub fn replication_stall(&self) -> Option<ReplicationStall> {
         let now = self.now;
-        let is_cut_off = self.caught_up_at.is_none_or(|at| now.since(at) >= STALLED_AFTER);
+        let is_cut_off = self.catch_up.last_at.is_none_or(|at| now.since(at) >= STALLED_AFTER);
         let (peer, progressed_at) = self.stall_detector.stall(is_cut_off, now)?;
         Some(ReplicationStall { peer: peer.clone(), duration: now.since(progressed_at), is_cut_off })
     }
@@ -224,10 +230,15 @@ impl<S: State> Engine<S> {
     /// Records that the store contains everything that the peer has.
     pub(in crate::engine) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
         if let Some(peer) = self.to_first_sync_peer(id, flag) {
-            self.caught_up_at = Some(self.now);
-            self.stall_detector.on_repaired(id);
+            self.record_catch_up(id, self.now);
             self.first_sync.on_caught_up_with_peer(peer, self.state.version().writes);
         }
+    }
+
+    /// Records that a repair from the peer is complete, or was not needed.
+    pub(super) fn record_catch_up(&mut self, peer: &NodeId, now: Instant) {
+        self.catch_up.last_at = Some(now);
+        self.stall_detector.on_repaired(peer);
     }
 
     /// Returns `true` if the store has reached the state of a peer at least once.
