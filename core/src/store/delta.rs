@@ -109,6 +109,13 @@ pub struct SyncRequest {
     pub(super) may_omit_writers: bool,
 }
 
+impl SyncRequest {
+    /// Returns `true` if the request has a start key, and so may not describe all keys.
+    pub(super) fn is_partial(&self) -> bool {
+        !self.start_key.is_empty()
+    }
+}
+
 /// A repair batch: the response to a sync request. It covers the keys from the requested start up to `end_key`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct RepairBatch {

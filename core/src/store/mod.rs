@@ -581,7 +581,7 @@ impl State for Store {
     }
 
     fn is_partial(theirs: &SyncRequest) -> bool {
-        !theirs.start_key.is_empty()
+        theirs.is_partial()
     }
 
     fn join(waiting: &mut Delta, waited: Duration, more: Option<Delta>) {

@@ -235,7 +235,6 @@ impl Store {
         if self.annotation.is_empty() {
             return encode_record(CLOCK, &[], Some(&self.clock));
         }
-        // Releases before 0.5.0 ignore these trailing bytes.
         encode_record(CLOCK, &[], Some(&(self.clock, &self.annotation)))
     }
 
@@ -248,7 +247,7 @@ impl Store {
         let known = self.context.get(id);
         let base = (&known.writer, &*self.seen_including_unconfirmed(id), known.tombstones_purged_up_to);
         // If the first sync still expects writes from this writer, append their sequence numbers to the
-        // record. Releases before 0.2.0 ignore these trailing bytes.
+        // record.
         match self.first_sync_deficit.get(&id) {
             Some(target) => encode_record(WRITER, &key, Some(&(base, target))),
             None => encode_record(WRITER, &key, Some(&base)),
@@ -273,7 +272,6 @@ impl Store {
         if estimated.is_empty() {
             return encode_record(PLACE, entry_key.as_bytes(), (!entry.is_empty()).then_some(&entry));
         }
-        // Releases before 0.4.0 ignore these trailing bytes.
         encode_record(PLACE, entry_key.as_bytes(), Some(&(entry, estimated)))
     }
 

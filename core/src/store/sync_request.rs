@@ -292,7 +292,7 @@ impl Store {
         // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
         // other is missing.
-        let is_part = theirs.has_unexplained_difference || !request.start_key.is_empty();
+        let is_part = theirs.has_unexplained_difference || request.is_partial();
         let mut is_older = is_part || theirs.has_writes_of_unknown_writer;
         let mut is_newer = is_part;
         for (id, seen) in &theirs.seen_by_writer {
@@ -306,7 +306,7 @@ impl Store {
     /// Returns `true` if this store and the sender of `request` have seen the same writes (`is_same`) but
     /// store different values, which indicates corruption.
     pub(super) fn indicates_corruption(&self, request: &SyncRequest, is_same: bool) -> bool {
-        let differ = request.start_key.is_empty() && request.values_hash != self.permanent_values_hash.0;
+        let differ = !request.is_partial() && request.values_hash != self.permanent_values_hash.0;
         is_same && !self.unconfirmed.has_any() && (request.restores_lost_values || differ)
     }
 
