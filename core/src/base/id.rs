@@ -18,6 +18,7 @@ pub const NODE_ID_BYTES_MAX: usize = 64;
 pub const ADDRESS_BYTES_MAX: usize = 256;
 
 /// The reason why a name or an address is invalid.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
     /// The string is empty.

@@ -10,6 +10,7 @@ use crate::transport::limiter::Purpose;
 use alloc::vec::Vec;
 
 /// A summary of the messages that are pending for one peer.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backlog {
     /// Whether the pending messages include data, as opposed to requests only.
@@ -22,6 +23,7 @@ pub struct Backlog {
 }
 
 /// A probe that has not been answered yet.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PendingProbe<'a> {
     /// The probed member.

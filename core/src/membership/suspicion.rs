@@ -16,6 +16,7 @@ const CONFIRMATION_PROGRESS: [[u64; ACCUSERS_MAX]; ACCUSERS_MAX] =
     [[1_000; 4], [0, 1_000, 1_000, 1_000], [0, 631, 1_000, 1_000], [0, 500, 792, 1_000]];
 
 /// A pending suspicion.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suspicion<'a> {
     /// The suspected member.

@@ -47,6 +47,7 @@ impl fmt::Display for Kind {
 pub struct Key(Arc<str>);
 
 /// The reason why a key is invalid.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKey {
     /// The key is empty.

@@ -30,6 +30,7 @@ pub enum Value {
 }
 
 /// The reason why a value is invalid.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidValue {
     /// The value is larger than [`VALUE_BYTES_MAX`].

@@ -16,6 +16,7 @@ use crate::wire::MemberUpdate;
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
 /// The reason why [`Engine::forget`] failed. Nothing was changed.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ForgetError {
     /// The member is neither in the member list nor among the [purged members](Engine::purged_members).
