@@ -204,6 +204,7 @@ impl<S: State> Net<S> {
     /// Kills nodes at the same instant.
     pub(crate) fn kill_together(&mut self, names: &[&str]) {
         self.engines.retain(|node, _| !names.contains(&node.as_str()));
+        self.notices.retain(|node, _| !names.contains(&node.as_str()));
         let ends: Vec<End> =
             self.links.keys().filter(|(node, _)| names.contains(&node.as_str())).cloned().collect();
         for end in ends {
