@@ -10,10 +10,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) const FORMAT: u32 = 1;
 
-/// The format of a bundle with private or literal files. 0.4.0 rejects it, instead of exposing or rendering those files.
+/// The format of a bundle with private or literal files.
 pub(crate) const FORMAT_WITH_MARKS: u32 = 2;
 
-/// The format of a bundle whose `archive` is the hash of a [manifest](crate::chunks). 0.4.0 rejects it.
+/// The format of a bundle whose `archive` is the hash of a [manifest](crate::chunks).
 pub(crate) const FORMAT_WITH_CHUNKS: u32 = 3;
 
 /// Maximum size of a compressed archive. In Base64, it leaves 4 kB of a rollout's plan for the other fields and the canaries.
@@ -70,7 +70,7 @@ pub struct BundleFields {
     pub archive: String,
 }
 
-/// The settings that 0.4.0 ignores. They are not part of the version, which is therefore the same in every release.
+/// The settings of a bundle that are not part of its version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BundleOptions {
     /// Whether a change of a register that a template reads gets a trial.
@@ -79,7 +79,7 @@ pub struct BundleOptions {
     /// The number of rejections after which no further machine starts a trial.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<NonZeroU32>,
-    /// Present if machines wait for their admission. For them it replaces `spread_ms`, which alone paces older machines.
+    /// Present if machines wait for their admission. It then replaces `spread_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admission_spread_ms: Option<u64>,
     /// The version that this bundle has replaced, if rollbacks must skip it because no machine had passed it.

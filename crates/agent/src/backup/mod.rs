@@ -3,7 +3,7 @@
 //! A backup is JSON Lines. It contains no members, tombstones or writer identities, so it can be restored into any cluster, and
 //! more than once.
 //!
-//! Both operations run in the client, so that they also work with nodes of earlier releases. A backup reads a [`BackupSource`],
+//! Both operations run in the client. A backup reads a [`BackupSource`],
 //! which is the HTTP API or a store. A restore writes to a [`RestoreTarget`], which is the HTTP API or a simulated node.
 
 mod line;

@@ -63,25 +63,6 @@ impl Inventory<'_> {
         self.reports_of(key).any(|(stored, _)| stored.report.has_fallback)
     }
 
-    /// Returns the nodes whose reports of the key come from a release before 0.5.0.
-    pub(crate) fn nodes_without_options(&self, key: &Key) -> BTreeSet<&NodeId> {
-        let reports = self.reports_of(key).map(|(stored, _)| stored);
-        reports.filter(|stored| !stored.report.knows_options).map(|stored| &stored.node).collect()
-    }
-
-    /// Returns the nodes that obey a halt, but do not wait for their admission.
-    pub(crate) fn nodes_without_admission(&self, key: &Key) -> BTreeSet<&NodeId> {
-        let is_timed = |stored: &StoredReport| stored.report.knows_options && !stored.report.knows_admission;
-        self.select_reports(key, &is_timed).into_iter().map(|stored| &stored.node).collect()
-    }
-
-    /// Returns the nodes that wait for their admission only while their service is healthy.
-    pub(crate) fn nodes_without_spare_places(&self, key: &Key) -> BTreeSet<&NodeId> {
-        let is_older =
-            |stored: &StoredReport| stored.report.knows_admission && !stored.report.knows_spare_places;
-        self.select_reports(key, &is_older).into_iter().map(|stored| &stored.node).collect()
-    }
-
     fn nodes_in_maintenance(&self, service: &str) -> BTreeSet<&NodeId> {
         let mut nodes = BTreeSet::new();
         for (member, instance) in self.engine.instances() {

@@ -128,8 +128,8 @@ impl<'a> Inventory<'a> {
         for (stored, installed, similar) in self.counted_reports_of(key) {
             let mut machine = self.machine(stored, installed, present);
             machine.similar = similar;
-            // Neither a first installation nor the `sync` of 0.4.0 waits.
-            let obeys_halt = stored.report.has_fallback && stored.report.knows_options;
+            // A first installation does not wait.
+            let obeys_halt = stored.report.has_fallback;
             if let Some(detail) = &waiting_detail
                 && machine.state == MachineState::Pending
                 && obeys_halt

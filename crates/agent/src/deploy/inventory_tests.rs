@@ -198,7 +198,6 @@ fn token_without_a_scope_can_use_all_slots() {
         node.store(report_of("shop/a", &format!("/{number}")), &Scope::ALL).expect("the node has room");
     }
     assert_eq!(node.store(report_of("shop/a", "/64"), &Scope::ALL), Err(TooManyReports::Node));
-    // Version 0.4.0 accepted as many for one scope.
     node.store(report_of("shop/a", "/63"), &scope("shop/")).expect("an update needs no room");
 }
 

@@ -1,7 +1,6 @@
 //! The reserved registers that store the reports of consumers, one for each directory or file.
 //!
-//! They have no TTL, so a machine stays in the inventory after its node has been removed from the member list. Their prefix
-//! belongs to rollouts, which makes 0.3.0 relay them and omit them from listings.
+//! They have no TTL, so a machine stays in the inventory after its node has been removed from the member list.
 
 use crate::bundle::REVISION_BYTES_MAX;
 use crate::reserved::{Family, Register, apply_write};
@@ -98,7 +97,6 @@ pub(crate) fn limit_absent_keys(report: &mut MachineReport) {
 /// Returns a register for a new report. `number` distinguishes the reports that have the same service and path.
 pub(super) fn register_of(report: &MachineReport, node: &NodeId, number: u64) -> Key {
     let service = hash::part(&service_name::normalize(&report.service), &[]);
-    // A node that returns to 0.4.0 looks for the report only in the first register.
     let consumer = hash::part(&report.path, &[service]).wrapping_add(number);
     Family::MachineReport.key(format!("{node}:{consumer:x}"))
 }

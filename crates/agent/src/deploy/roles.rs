@@ -67,7 +67,7 @@ impl Inventory<'_> {
         let pool = match self.machine_health(stored) {
             Some(MachineHealth::Up) => Pool::Regular,
             Some(MachineHealth::Maintenance) => return None,
-            _ if report.knows_spare_places && bundle.options.paces_unhealthy() => Pool::Spare,
+            _ if bundle.options.paces_unhealthy() => Pool::Spare,
             _ => return None,
         };
         let has_problem = report.failed_version.as_deref() == Some(version);
@@ -121,6 +121,7 @@ pub(crate) fn needs_place(report: &MachineReport, version: &str) -> bool {
     }
     let is_rejected =
         report.state == MachineState::Rejected && report.failed_version.as_deref() == Some(version);
+    // A stored report without `knows_admission` is from a machine that never claims a place.
     report.knows_admission && report.has_fallback && !is_installed(report, version) && !is_rejected
 }
 
@@ -139,7 +140,7 @@ pub(super) fn has_passed(report: &MachineReport, version: &str) -> bool {
     may_have_passed && is_installed(report, version)
 }
 
-/// Returns the version that a machine has rejected last. A node of 0.4.0 does not set `rejected_version`.
+/// Returns the version that a machine has rejected last. A stored report of 0.4.0 has no `rejected_version`.
 pub(crate) fn rejected_version(report: &MachineReport) -> Option<&String> {
     if report.state == MachineState::Rejected {
         report.failed_version.as_ref()

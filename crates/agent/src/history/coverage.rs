@@ -56,8 +56,7 @@ pub(super) struct HistoryCoverage {
     earlier_periods: Vec<ClockPeriod>,
     /// The period that ends just after the latest time that the history has seen.
     current_period: ClockPeriod,
-    /// The history has a record of every delete of a register that was made after this time. Peers that run 0.2.0
-    /// need it.
+    /// The history has a record of every delete of a register that was made after this time.
     pub(super) deletes_complete_since: Instant,
 }
 

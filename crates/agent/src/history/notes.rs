@@ -30,7 +30,7 @@ pub(super) struct DeltaNotes {
     pub(super) deletes_complete_since_us: Option<u64>,
     /// The deletes that the receiver is missing and for which the batch has no tombstone.
     pub(super) deletes: Vec<DeleteNote>,
-    /// The sender's wall clock. 0.2.0 sends neither this nor the following fields.
+    /// The sender's wall clock.
     pub(super) sent_at_us: u64,
     pub(super) write_ages: Vec<WriterAges>,
     /// For each of `write_notes`, the latest purge mark of its key that its writer knew.

@@ -148,7 +148,7 @@ impl PurgePlanner {
     }
 }
 
-/// Returns the earliest mark that covers all versions in `list`, on this node and on nodes of 0.2.0.
+/// Returns the earliest mark that covers all versions in `list`.
 fn purge_time_covering_us(list: &VersionList) -> u64 {
     let needed = list
         .versions()

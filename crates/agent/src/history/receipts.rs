@@ -43,7 +43,7 @@ pub(super) fn on_receipt(state: &mut HistoryState, receipt: &Receipt<'_>) {
     let note = state.received_notes.get(chain(writer_hash, sequence.into()));
     let written_us = note.and_then(|note| note.written_us).unwrap_or(receipt.stamp_us);
     let stamp = (written_us > 0).then(|| state.coverage.history_time_of_wall_clock(written_us).min(now));
-    // Browser clients, older releases and nodes without a history send no ages.
+    // Browser clients and nodes without a history send no ages.
     if !state.received_notes.sender_has_write_ages && (stamp.is_some() || source == ChangeSource::Rumor) {
         add_write_time_sample(
             state,

@@ -214,7 +214,7 @@ impl Installer {
         self.node.is_request_fresh = false;
         if is_committed {
             candidate.trial.handle_commit(now);
-        } else if self.schedule.turn.is_none() && self.node.evidence.trial.is_some() {
+        } else if self.schedule.turn.is_none() {
             self.fail_trial(MachineCause::Interrupted, "the rollout has ended without a commit", now);
         } else {
             // If the consumer has only missed the commit, a local trial follows. Otherwise the bundle is no longer wanted.

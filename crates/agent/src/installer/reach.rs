@@ -3,7 +3,7 @@
 use rumormill_api::reports::Evidence;
 use rumormill_core::Duration;
 
-/// How long a trial waits for a peer's connection before it concludes that none can arrive. A peer of 0.4.0 opens none.
+/// How long a trial waits for a peer's connection before it concludes that none can arrive.
 const DIAL_BACK_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -46,17 +46,10 @@ impl Installer {
         report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
         self.add_places(report);
         report.rejected_version = self.harmful_version();
+        // Nodes of 0.7.0 warn of a machine without these flags.
         report.knows_admission = true;
         report.knows_options = true;
         report.knows_spare_places = true;
-        // A node of 0.4.0 would store any newer cause in the position that now means `OldFiles`.
-        let is_old_node = self.node.target.is_some() && self.node.evidence.trial.is_none();
-        if is_old_node && matches!(report.cause, Some(MachineCause::NewConnection | MachineCause::Data)) {
-            report.cause = Some(MachineCause::Health);
-        }
-        if is_old_node && report.cause == Some(MachineCause::Chunks) {
-            report.cause = None;
-        }
         self.log_changes(&body.report);
         body
     }

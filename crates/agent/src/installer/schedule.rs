@@ -43,8 +43,7 @@ impl Installer {
                 self.work.job = Some(Job { change, purpose: Purpose::Trusted });
                 return;
             }
-            // A node of 0.4.0 has no turns.
-            if self.releases.good.is_none() || self.node.evidence.trial.is_none() {
+            if self.releases.good.is_none() {
                 return self.start_trial(change, Before::default());
             }
             let waiting = previous.filter(|turn| !turn.is_in_use && turn.change == change);

@@ -6,7 +6,7 @@ use super::*;
 use crate::deploy::Bundle;
 use rumormill_api::exact::Json;
 use rumormill_api::inventory::MachineCause;
-use rumormill_api::reports::{Evidence, ReportResponse, TrialEvidence, TrialPhase};
+use rumormill_api::reports::{Evidence, ReportBody, ReportResponse, TrialEvidence, TrialPhase};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::{Duration, Instant, record};
 use std::collections::BTreeSet;
@@ -59,31 +59,12 @@ fn run_with_results(
     change: impl Fn(&mut Evidence, bool),
     perform: impl Fn(&Step) -> Result<(), MachineCause>,
 ) -> Vec<(u64, Step)> {
-    let mut response = ReportResponse::default();
-    response.stamp = bundle.into();
-    response.value = Some(serde_json::from_str::<Json>(bundle).unwrap());
+    let mut node = HealthyNode::with_bundle(bundle);
     let mut steps = Vec::new();
-    let mut turn_since_us = None;
     for second in seconds {
         let now = Instant::ZERO + Duration::from_secs(second);
-        let now_us = now.as_micros();
-        let body = state.report_body();
-        let has_turn = !matches!(body.trial.unwrap().phase, TrialPhase::Idle | TrialPhase::Passed);
-        turn_since_us = has_turn.then(|| turn_since_us.unwrap_or(now_us));
-        let mut trial = TrialEvidence::default();
-        trial.turn_since_us = turn_since_us;
-        trial.dial_passed_since_us = Some(now_us);
-        trial.caught_up_us = Some(now_us);
-        let mut response = response.clone();
-        let evidence = &mut response.evidence;
-        evidence.now_us = now_us;
-        evidence.passed_since_us = Some(now_us);
-        evidence.is_healthy = true;
-        evidence.has_checks = true;
-        evidence.is_connected = true;
-        evidence.is_acknowledged = body.report.needs_ack;
-        evidence.trial = Some(trial);
-        change(evidence, state.active().is_some_and(|active| active.number != 1));
+        let mut response = node.respond(state.report_body(), now);
+        change(&mut response.evidence, state.active().is_some_and(|active| active.number != 1));
         state.handle_responses(ConsumerView::default(), response, now);
         while let Some(step) = state.next_step(now) {
             state
@@ -92,6 +73,41 @@ fn run_with_results(
         }
     }
     steps
+}
+
+/// A node that offers a bundle, grants every turn, and reports that all checks and connection tests pass.
+struct HealthyNode {
+    response: ReportResponse,
+    turn_since_us: Option<u64>,
+}
+
+impl HealthyNode {
+    fn with_bundle(bundle: &str) -> Self {
+        let mut response = ReportResponse::default();
+        response.stamp = bundle.into();
+        response.value = Some(serde_json::from_str::<Json>(bundle).unwrap());
+        Self { response, turn_since_us: None }
+    }
+
+    fn respond(&mut self, body: ReportBody, now: Instant) -> ReportResponse {
+        let now_us = now.as_micros();
+        let has_turn = !matches!(body.trial.unwrap().phase, TrialPhase::Idle | TrialPhase::Passed);
+        self.turn_since_us = has_turn.then(|| self.turn_since_us.unwrap_or(now_us));
+        let mut trial = TrialEvidence::default();
+        trial.turn_since_us = self.turn_since_us;
+        trial.dial_passed_since_us = Some(now_us);
+        trial.caught_up_us = Some(now_us);
+        let mut response = self.response.clone();
+        let evidence = &mut response.evidence;
+        evidence.now_us = now_us;
+        evidence.passed_since_us = Some(now_us);
+        evidence.is_healthy = true;
+        evidence.has_checks = true;
+        evidence.is_connected = true;
+        evidence.is_acknowledged = body.report.needs_ack;
+        evidence.trial = Some(trial);
+        response
+    }
 }
 
 fn set_dial_failing(evidence: &mut Evidence, is_failing: bool) {
@@ -173,19 +189,12 @@ fn forced_bundle_is_current_only_after_a_new_health_check() {
 /// Offers a new bundle for ten minutes, during which `--check` has this result. Returns the number of checks, and stores the
 /// journal in `journal`.
 fn count_checks(state: &mut Installer, check_passes: bool, journal: &mut Journal) -> usize {
-    let mut response = ReportResponse::default();
-    response.stamp = "new".into();
-    response.value = serde_json::from_str(&BUNDLE.replace("old", "new")).unwrap();
-    response.evidence.is_healthy = true;
-    response.evidence.has_checks = true;
-    response.evidence.is_connected = true;
+    let mut node = HealthyNode::with_bundle(&BUNDLE.replace("old", "new"));
     let mut checks = 0;
     for second in 0..600 {
         let now = Instant::ZERO + Duration::from_secs(second);
-        response.evidence.now_us = now.as_micros();
-        response.evidence.passed_since_us = Some(now.as_micros());
-        response.evidence.is_acknowledged = state.report_body().report.needs_ack;
-        state.handle_responses(ConsumerView::default(), response.clone(), now);
+        let response = node.respond(state.report_body(), now);
+        state.handle_responses(ConsumerView::default(), response, now);
         while let Some(step) = state.next_step(now) {
             let mut result = Ok(());
             match step {
@@ -332,15 +341,16 @@ fn rollback_reuses_the_previous_release_until_a_purge() {
 #[test]
 fn stops_during_a_check_use_no_attempt() {
     let mut journal: Journal = serde_json::from_str(JOURNAL).unwrap();
-    let mut response = ReportResponse::default();
-    response.stamp = "new".into();
-    response.value = serde_json::from_str(&BUNDLE.replace("old", "new").replace("60000", "0")).unwrap();
-    response.evidence.is_healthy = true;
-    response.evidence.has_checks = true;
-    response.evidence.is_connected = true;
+    let bundle = BUNDLE.replace("old", "new").replace("60000", "0");
     for _ in 0..5 {
+        let mut node = HealthyNode::with_bundle(&bundle);
         let mut state = start(0, journal.clone(), old_release());
-        state.handle_responses(ConsumerView::default(), response.clone(), Instant::ZERO);
+        // The first response offers the bundle, and the second grants the turn.
+        for _ in 0..2 {
+            let response = node.respond(state.report_body(), Instant::ZERO);
+            state.handle_responses(ConsumerView::default(), response, Instant::ZERO);
+            state.update_schedule(Instant::ZERO);
+        }
         let mut has_checked = false;
         while let Some(step) = state.next_step(Instant::ZERO) {
             match step {

@@ -109,7 +109,7 @@ impl Trial {
         *self = Self::new(self.change.clone(), TrialKind::Local, self.before, now);
     }
 
-    /// Continues after the commit of the rollout. A node of 0.4.0 commits without waiting for the trial.
+    /// Continues after the commit of the rollout.
     pub(super) fn handle_commit(&mut self, now: Instant) {
         self.kind = TrialKind::Local;
         self.was_deployed = true;

@@ -89,8 +89,7 @@ impl Adviser {
         let Some(own_offers) = &mut advice.offers else { return Some(advice) };
         for sent in reports.iter().filter(|sent| needs_place(&sent.report.0, version)) {
             let report = &sent.report.0;
-            let pool =
-                Pool::of_health(sent.health() == Some(MachineHealth::Up) || !report.knows_spare_places);
+            let pool = Pool::of_health(sent.health() == Some(MachineHealth::Up));
             let position = Position::new(leaf.as_str(), report, version);
             let mut admission = Admission::Waiting;
             if !advice.is_halted

@@ -301,9 +301,8 @@ impl LeafHub {
     pub(crate) fn wake_waiting_leaves(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
         for leaf in self.adviser.review(engine, fleet, now) {
             let Some(id) = self.sessions_by_name.get(&leaf).copied() else { continue };
-            // The leaf may have returned with an older release.
-            let mut reports = self.sessions[&id].reports.iter().flatten();
-            if reports.any(|Record(LeafReport { report: Record(report), .. })| report.knows_admission) {
+            // A leaf that has just connected receives its advice with the response to its first status.
+            if self.sessions[&id].reports.is_some() {
                 self.send(id, &HubMessage::NewAdvice);
             }
         }

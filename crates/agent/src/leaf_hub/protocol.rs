@@ -78,7 +78,7 @@ pub enum HubMessage {
     },
     /// The first few of the requested chunks, each `None` if the hub lacks it.
     Chunks { chunks: Vec<Option<Value>> },
-    /// Asks for a `Status`, because a consumer need no longer wait. Only a leaf that has reported `knows_admission` receives it.
+    /// Asks for a `Status`, because a consumer need no longer wait.
     NewAdvice,
 }
 
@@ -87,7 +87,7 @@ pub struct LeafReport {
     pub report: Record<MachineReport>,
     /// Whether all instances of the report's service are up. `None` if the leaf has none.
     is_healthy: Option<bool>,
-    /// Refines an `is_healthy` of `false`. Leaves and hubs of 0.5.0 omit it.
+    /// Refines an `is_healthy` of `false`. The stored reports of 0.5.0 omit it.
     health: Option<MachineHealth>,
 }
 
@@ -166,7 +166,7 @@ pub struct SpreadAdvice {
     pub position_ppm: Option<u32>,
     /// Present if machines wait for their admission. A consumer without an entry must wait.
     pub offers: Option<Vec<PlaceOffer>>,
-    /// Whether `offers` also applies to a consumer whose service is unhealthy. Hubs of 0.6.0 omit it.
+    /// Whether `offers` also applies to a consumer whose service is unhealthy.
     pub covers_unhealthy: bool,
 }
 

@@ -19,11 +19,11 @@ pub(super) struct GuardedLink {
     pub(super) has_received_hello: bool,
     /// Whether an operator has told the peer to join through this link.
     pub(super) is_deliberate_join: bool,
-    /// The ID of the peer's epoch. `None` until the peer has announced one, which releases before 0.5.0 never do.
+    /// The ID of the peer's epoch. `None` until the peer has announced one, which an engine without an agent never does.
     pub(super) peer_epoch_id: Option<u32>,
     /// Number of the guard's frames that the driver has not reported as written.
     pub(super) unwritten_guard_frames: u32,
-    /// `None` unless the peer compares identities, which releases before 0.8.0 never do.
+    /// `None` unless the peer compares identities, which 0.7.0 does not.
     pub(super) comparison: Option<Comparison>,
 }
 

@@ -37,9 +37,9 @@ pub(super) struct Offer {
     pub(super) held: Option<HeldRecord>,
     /// Whether a held sender is about to download the receiver's data. Otherwise it closes the link.
     pub(super) is_discarding: bool,
-    /// Whether a hub is running on the sender's side. Version 0.5.0 omits it.
+    /// Whether a hub is running on the sender's side.
     pub(super) has_hub: Option<bool>,
-    /// The sender's cluster. Releases before 0.8.0 omit it, and accept every cluster.
+    /// The sender's cluster. 0.7.0 omits it, and accepts every cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) introduction: Option<Introduction>,
 }
@@ -52,7 +52,7 @@ pub(super) struct HeldRecord {
     pub(super) entries: u64,
     /// The number of active members on the node's side, including itself.
     pub(super) members: u64,
-    /// Whether the node's data is known to survive its restart. Version 0.5.0 omits it.
+    /// Whether the node's data is known to survive its restart. The stored records of 0.5.0 omit it.
     #[serde(default)]
     pub(super) has_disk: bool,
     /// Whether an operator on the node's side has declared the restore a mistake.

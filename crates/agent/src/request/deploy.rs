@@ -8,7 +8,7 @@ pub use transfer::ChunkedArchive;
 
 use super::session::{Request, Session, call, require_disk, require_ready, save};
 use super::start_rollout::{
-    DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
+    DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_participants,
 };
 use crate::agent::Agent;
 use crate::chunks;
@@ -93,8 +93,8 @@ impl Deploy {
         }
         let shared = deployment.clone();
         let shortlist = call(&session, move |agent, now| shared.shortlist(agent, now)).await??;
-        let survey = survey_nodes(&session, shortlist.plan.clone(), false).await?;
-        let waves = shortlist.select(survey.obstacles)?;
+        let obstacles = survey_participants(&session, shortlist.plan.clone()).await?;
+        let waves = shortlist.select(obstacles)?;
         call(&session, move |agent, now| deployment.start_rollout(start, waves, agent, now)).await?
     }
 }
@@ -230,10 +230,6 @@ impl Deployment {
                 existing
             }
             _ => {
-                let inventory = agent.inventory();
-                start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &inventory));
-                start.warnings.extend(warnings::timed_machines(&self.key, &self.bundle, &inventory));
-                start.warnings.extend(warnings::exempt_machines(&self.key, &self.bundle, &inventory));
                 start.warnings.extend(warnings::withdrawn_files(&self.key, &self.bundle, agent, now));
                 &self.bundle
             }

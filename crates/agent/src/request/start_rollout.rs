@@ -35,9 +35,6 @@ const DEFAULT_DEADLINE_MS: u64 = 15 * 60_000;
 /// How long the node waits for the participants' responses. It allows for a few rounds of repair.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a preview waits for the nodes that do not participate. Those that run 0.3.0 never respond.
-pub(super) const BYSTANDER_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// Maximum number of participants that a survey names. With more, all nodes of the service respond.
 const NAMED_NODES_MAX: usize = 100;
 
@@ -50,11 +47,6 @@ struct StartRequest {
     waves: Waves,
     excluded_nodes: Vec<NodeId>,
     allows_cut_off: bool,
-}
-
-pub(super) struct SurveyResult {
-    pub(super) obstacles: Vec<Obstacle>,
-    outdated_nodes: Vec<NodeId>,
 }
 
 /// Starts a rollout, or previews it if the request is a dry run.
@@ -82,8 +74,7 @@ impl Request for StartRollout {
         if body.plan.is_some_and(|expected| expected != hash) {
             return Err(RolloutError::PlanChanged);
         }
-        let SurveyResult { obstacles, outdated_nodes } =
-            survey_nodes(&session, surveyed, body.dry_run).await?;
+        let obstacles = survey_participants(&session, surveyed).await?;
         if !body.dry_run && !obstacles.is_empty() {
             return Err(RolloutError::Obstacles(obstacles));
         }
@@ -95,7 +86,7 @@ impl Request for StartRollout {
             if plan_hash(&plan) != hash {
                 return Err(RolloutError::PlanChanged);
             }
-            let warnings = warnings(&plan, &outdated_nodes, &agent.engine);
+            let warnings = warnings(&plan, &agent.engine);
             let mut response = request.build_response(plan, &agent.engine, now);
             response.warnings = Some(warnings);
             response.obstacles = obstacles;
@@ -119,18 +110,18 @@ impl Request for StartRollout {
     }
 }
 
-pub(super) async fn survey_nodes(
+/// Returns the reasons that participants are not ready.
+pub(super) async fn survey_participants(
     session: &impl Session,
     plan: Plan,
-    includes_bystanders: bool,
-) -> Result<SurveyResult, RolloutError> {
-    let participants = (!includes_bystanders && plan.participants().count() <= NAMED_NODES_MAX)
-        .then(|| plan.participants().cloned().collect());
+) -> Result<Vec<Obstacle>, RolloutError> {
+    let participants =
+        (plan.participants().count() <= NAMED_NODES_MAX).then(|| plan.participants().cloned().collect());
     let request = ReadinessSurvey {
         id: 0,
         service: plan.service.clone(),
         key: plan.key.clone(),
-        includes_bystanders,
+        includes_bystanders: false,
         participants,
     };
     let plan = Arc::new(plan);
@@ -147,12 +138,7 @@ pub(super) async fn survey_nodes(
             if elapsed < SURVEY_TIMEOUT && plan.participants().any(is_awaited) {
                 return None;
             }
-            if elapsed < BYSTANDER_TIMEOUT && survey.surveyed_nodes(&plan, engine).iter().any(is_awaited) {
-                return None;
-            }
-            let obstacles =
-                plan.participants().flat_map(|node| survey.obstacles(node, &plan, engine)).collect();
-            Some(SurveyResult { obstacles, outdated_nodes: survey.outdated_nodes(&plan, engine) })
+            Some(plan.participants().flat_map(|node| survey.obstacles(node, &plan, engine)).collect())
         });
         if let Some(result) = result.await? {
             return Ok(result);

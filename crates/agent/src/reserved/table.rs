@@ -1,7 +1,6 @@
 //! The families of reserved keys, with the clients that may read each and whether listings contain it.
 //!
-//! Prefixes are stored, so they never change. Give a new family a prefix under `rumormill:rollout:`, because releases from 0.3.0
-//! to 0.5.0 hide that one.
+//! Prefixes are stored, so they never change.
 //!
 //! Backups omit a reserved key, purges keep it, and a held node loses it when it discards its data. A family that needs
 //! anything else has its own step in `write_backup`, `purge_reserved_keys` or `Agent::on_store_replaced`.

@@ -1,7 +1,7 @@
 //! The history of a key as a sequence of deployments, and the planning of their rollback.
 //!
 //! Nothing is stored for this. A rollback writes a bundle with its original version, so every node recognises it in its own
-//! history, whichever node, release or command made it. `lineage` derives the withdrawn files from those repetitions.
+//! history, whichever node or command made it. `lineage` derives the withdrawn files from those repetitions.
 
 mod error;
 mod lineage;

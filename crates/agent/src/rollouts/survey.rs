@@ -23,10 +23,10 @@ pub(crate) struct ReadinessSurvey {
     pub(crate) id: u64,
     pub(crate) service: String,
     pub(crate) key: Key,
-    /// Whether nodes without the service respond too, which shows that they are upgraded.
+    /// Whether nodes without the service respond too.
     #[serde(default)]
     pub(crate) includes_bystanders: bool,
-    /// The only nodes that need to respond. Nodes of 0.3.0 ignore this field.
+    /// The only nodes that need to respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) participants: Option<Vec<NodeId>>,
 }
@@ -39,10 +39,10 @@ struct SurveyResponse {
     health_problem: Option<String>,
     #[serde(default)]
     is_in_maintenance: bool,
-    /// Whether the node knows the options of a plan, and waits for lost participants. 0.3.0 does not.
+    /// Always `true`. Without it, 0.7.0 treats the responder as outdated.
     #[serde(default)]
     is_upgraded: bool,
-    /// The number of bytes by which the node's store can grow. 0.4.0 does not report it.
+    /// The number of bytes by which the node's store can grow.
     #[serde(default)]
     free_bytes: Option<u64>,
 }
@@ -104,7 +104,7 @@ impl ReadinessSurvey {
             if !is_up(node, engine) {
                 return vec![obstacle(node, "down", "is down or is leaving; wait for it")];
             }
-            let problem = "did not respond, so it is unreachable or runs a version before 0.3.0; reconnect or upgrade it";
+            let problem = "did not respond, so it is unreachable; reconnect it";
             return vec![obstacle(node, UNRESPONSIVE, problem)];
         };
         let mut obstacles = Vec::new();
@@ -114,10 +114,6 @@ impl ReadinessSurvey {
                  `watch --exec` with --staged {service}"
             );
             obstacles.push(obstacle(node, "no-consumer", &problem));
-        }
-        if !response.is_upgraded && plan.options.needs_upgraded_participants() {
-            let problem = "runs 0.3.0, which supports neither the field `warm_up_ms` nor the field `repair`; upgrade it";
-            obstacles.push(obstacle(node, "outdated", problem));
         }
         if response.is_in_maintenance {
             let problem = format!("has '{service}' in maintenance; end the maintenance");
@@ -135,24 +131,6 @@ impl ReadinessSurvey {
             obstacles.push(obstacle(node, "no-check", &problem));
         }
         obstacles
-    }
-
-    /// Returns the surveyed nodes that are up, but have not shown that they are upgraded. Any of them can commit.
-    pub(crate) fn outdated_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
-        let mut nodes = self.surveyed_nodes(plan, engine);
-        nodes.retain(|node| {
-            let response = read_json::<SurveyResponse>(engine.state(), &self.response_key(node));
-            is_up(node, engine) && response.is_none_or(|response| !response.is_upgraded)
-        });
-        nodes
-    }
-
-    /// Returns the nodes that should respond.
-    pub(crate) fn surveyed_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
-        if !self.includes_bystanders {
-            return plan.participants().cloned().collect();
-        }
-        members_with_agents(engine)
     }
 
     fn response_key(&self, node: &NodeId) -> Key {

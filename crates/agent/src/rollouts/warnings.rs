@@ -1,4 +1,4 @@
-//! The warnings of a preview: the nodes that a rollout omits, and those that weaken its guarantees.
+//! The warnings of a preview: the nodes that a rollout omits.
 
 use rumormill_api::rollouts::RolloutWarning;
 use rumormill_core::{Engine, NodeId, Status, Store, service_name};
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// Maximum number of names in a sentence.
 const NAMES_SHOWN_MAX: usize = 20;
 
-pub(crate) fn warnings(plan: &Plan, outdated: &[NodeId], engine: &Engine<Store>) -> Vec<RolloutWarning> {
+pub(crate) fn warnings(plan: &Plan, engine: &Engine<Store>) -> Vec<RolloutWarning> {
     let mut excluded = Vec::new();
     let mut left = Vec::new();
     let mut forgotten = Vec::new();
@@ -27,12 +27,6 @@ pub(crate) fn warnings(plan: &Plan, outdated: &[NodeId], engine: &Engine<Store>)
             &forgotten,
             "forgotten",
             &format!("(in the previous rollout, but now unknown) {untried}, on returning"),
-        ),
-        warning(
-            outdated,
-            "outdated",
-            "may be unreachable or run a version before 0.4.0; until all nodes are upgraded, a restart of the service can fail \
-             the rollout, and a crash loop, a dead machine or a revocation may not stop it",
         ),
     ];
     warnings.into_iter().flatten().collect()

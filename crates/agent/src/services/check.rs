@@ -79,7 +79,7 @@ impl CheckDefinition {
         }
     }
 
-    /// Returns the stand-in for a check that the node cannot run. It is a fixed check with an ID, which version 0.3.0 can load.
+    /// Returns the stand-in for a check that the node cannot run. It is saved as a fixed check with an ID.
     pub fn rejected(id: String, reason: String) -> Self {
         Self {
             notes: reason,
@@ -125,7 +125,7 @@ impl CheckDefinition {
         self.id.len() + self.name.len() + self.notes.len()
     }
 
-    /// Describes a TTL check in the form that version 0.2.0 understands.
+    /// Describes a TTL check as the field `check` of an instance does.
     pub(super) fn to_ttl_check(&self) -> TtlCheck {
         let mut description = TtlCheck::new(&self.id);
         description.name.clone_from(&self.name);

@@ -95,8 +95,8 @@ impl InstanceEntry {
         instance
     }
 
-    /// Returns the instance with the worst result of its own checks and those of the node. Nodes before 0.3.0 and DNS
-    /// rely on that health and on `maintenance` alone.
+    /// Returns the instance with the worst result of its own checks and those of the node. DNS
+    /// relies on that health and on `maintenance` alone.
     pub(super) fn with_check_results(&self, node_checks: &[CheckResult], outputs: OutputVersion) -> Instance {
         let mut instance = self.instance.clone();
         let mut results: Vec<CheckResult> = self.checks.iter().map(|check| check.result(outputs)).collect();

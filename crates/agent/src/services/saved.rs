@@ -1,7 +1,7 @@
 //! `instances.json` in the data directory: the instances that survive a restart.
 //!
-//! The file is separate from the store, so it is neither replicated nor part of a backup, and releases that do
-//! not know it ignore it. It exists only once an instance has been saved.
+//! The file is separate from the store, so it is neither replicated nor part of a backup.
+//! It exists only once an instance has been saved.
 
 use super::registry::ServiceRegistry;
 use super::snapshot::SavedRegistry;

@@ -1,8 +1,8 @@
 //! The part of the registry that survives a restart, in the form in which it is saved.
 //!
-//! Version 0.2.0 reads and writes only `format` and `instances`.
+//! Version 0.2.0 wrote only `format` and `instances`.
 
-use super::check::{Check, CheckDefinition, INTERVAL_MS_MIN, OutputVersion, RegistrationApi};
+use super::check::{Check, CheckDefinition, INTERVAL_MS_MIN, RegistrationApi};
 use super::entry::InstanceEntry;
 use super::limits;
 use super::registry::{ServiceRegistry, validate_reason};
@@ -17,16 +17,13 @@ use std::error::Error;
 /// The format of the file. It increases only if older versions could misread the file.
 const FORMAT: u32 = 1;
 
-/// The reason with which version 0.2.0 lists an instance whose checks it cannot run.
-const NEEDS_NEWER_VERSION: &str = "its checks need a newer version of Rumormill; register it again";
-
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SavedRegistry {
     #[serde(rename = "format")]
     format_version: u32,
-    /// All instances, as version 0.2.0 should restore them.
+    /// All instances, without their checks.
     instances: Vec<Instance>,
-    /// The instances for which that form is incomplete, by ID.
+    /// The instances that have checks, by ID. An entry here replaces the one in `instances`.
     #[serde(rename = "checked", default)]
     instances_with_checks: BTreeMap<String, SavedEntry>,
     #[serde(default)]
@@ -65,20 +62,13 @@ impl SavedRegistry {
             node_maintenance: node.maintenance_reason.clone(),
             saved_at_us: Some(unix.as_micros()),
         };
-        let node_results = registry.table.node_check_results(OutputVersion::Latest);
         for entry in registry.table.entries().filter(|entry| entry.instance.persist) {
-            let mut released = entry.with_check_results(&node_results, OutputVersion::Latest);
-            if !released.checks.is_empty() {
-                released.checks.clear();
-                released.service = released.service.with_health(Health::Down, NEEDS_NEWER_VERSION);
-            }
             let instance = entry.as_registered();
-            if instance != released || !entry.checks.is_empty() {
-                snapshot
-                    .instances_with_checks
-                    .insert(instance.id.clone(), SavedEntry { instance, checks: save(&entry.checks) });
+            if !entry.checks.is_empty() {
+                let saved = SavedEntry { instance: instance.clone(), checks: save(&entry.checks) };
+                snapshot.instances_with_checks.insert(instance.id.clone(), saved);
             }
-            snapshot.instances.push(released);
+            snapshot.instances.push(instance);
         }
         snapshot
     }

@@ -75,7 +75,7 @@ fn deletes_without_tombstones_keep_their_time_and_token() {
     assert_eq!(b.versions("k/0000"), ["deleted/bot/Current", "v//Replaced"]);
     assert_eq!(b.plan(before), Ok(names.iter().map(|name| format!("{name}=v")).collect()));
 
-    // A clone has no history, like a node before 0.2.0.
+    // A clone has no history.
     repair(&mut a.store.clone(), &mut c.store);
     assert_eq!(c.versions("k/0000"), ["deleted/?/Current/gap", "v//Replaced"]);
     assert_eq!(c.plan(before), b.plan(before));

@@ -26,7 +26,7 @@ fn start_of_a_limited_bundle_depends_on_the_admission_and_on_an_explicit_spread(
     assert_eq!(start_time(&bundle, Some(Granted), true), Some(1));
     assert_eq!(start_time(&bundle, Some(Waiting), false), Some(6));
     assert_eq!(start_time(&bundle_with_admission(20_000), Some(Granted), true), Some(11));
-    // The node or the hub runs 0.5.0, or the limit has been removed.
+    // The limit has been removed.
     assert_eq!(start_time(&bundle, None, true), Some(31));
 }
 

@@ -2,7 +2,6 @@
 
 use super::Deployment;
 use crate::agent::Agent;
-use crate::deploy::FORMAT;
 use crate::deploy::inventory::Inventory;
 use crate::request::start_rollout::{invalid_request, propose};
 use crate::rollouts::RolloutError;
@@ -47,13 +46,6 @@ impl Deployment {
             return Err(RolloutError::Refused(format!(
                 "no machine can be a canary: {reason}; as a last resort, the field `force` skips all trials"
             )));
-        }
-        if self.bundle.fields.format != FORMAT {
-            // These machines would reject the format.
-            let outdated = inventory.nodes_without_options(key);
-            if candidates.iter().any(|node| !outdated.contains(node)) {
-                candidates.retain(|node| !outdated.contains(node));
-            }
         }
         let wave_sizes: Vec<usize> = self.waves.select(&candidates).iter().map(Vec::len).collect();
         candidates.truncate(wave_sizes.iter().sum::<usize>() + SPARE_CANARIES);

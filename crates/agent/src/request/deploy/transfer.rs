@@ -4,15 +4,18 @@ use super::warnings::format_nodes;
 use crate::chunks::{self, ChunkHash};
 use crate::error::Stopped;
 use crate::request::session::{Session, call};
-use crate::request::start_rollout::{BYSTANDER_TIMEOUT, SURVEY_POLL_INTERVAL, begin_survey};
+use crate::request::start_rollout::{SURVEY_POLL_INTERVAL, begin_survey};
 use crate::rollouts::RolloutError;
 use crate::rollouts::survey::{ReadinessSurvey, members_with_agents};
 use rumormill_core::store::Key;
-use rumormill_core::{NodeId, Store};
+use rumormill_core::{Duration, NodeId, Store};
 use std::collections::BTreeMap;
 
 /// The space that a chunk needs in addition to its bytes and its bundle's key: the rest of its name, and the store's entry.
 const CHUNK_OVERHEAD_BYTES: u64 = 300;
+
+/// How long a preview waits for the members' responses.
+const CAPACITY_SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An archive that is stored in chunks.
 #[derive(Debug, Clone)]
@@ -34,7 +37,7 @@ pub(super) struct Transfer {
 #[derive(Debug, Default)]
 pub(super) struct CapacitySurvey {
     too_small: Vec<NodeId>,
-    /// The running members that have not responded, or that run a release before 0.5.0.
+    /// The running members that have not responded.
     unknown: Vec<NodeId>,
 }
 
@@ -70,7 +73,7 @@ impl CapacitySurvey {
                 let mut result = Self::default();
                 for node in members_with_agents(engine) {
                     let is_awaited = survey.awaits_response_from(&node, engine);
-                    if is_awaited && now.since(started_at) < BYSTANDER_TIMEOUT {
+                    if is_awaited && now.since(started_at) < CAPACITY_SURVEY_TIMEOUT {
                         return None;
                     }
                     match survey.free_bytes_of(&node, engine) {
@@ -123,8 +126,7 @@ impl CapacitySurvey {
         }
         if !self.unknown.is_empty() {
             warnings.push(format!(
-                "the free capacity of these members is unknown, because they are offline, are slow to respond or run a release before \
-                 0.5.0: {}",
+                "the free capacity of these members is unknown, because they are offline or slow to respond: {}",
                 format_nodes(&self.unknown)
             ));
         }

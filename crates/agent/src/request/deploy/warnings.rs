@@ -1,9 +1,7 @@
 //! Explains which options of a deployment will have no effect, and which earlier precautions it undoes.
 
 use crate::agent::Agent;
-use crate::bundle::REJECTION_DELAY_MS;
-use crate::deploy::inventory::Inventory;
-use crate::deploy::{Bundle, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
+use crate::deploy::Bundle;
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, NodeId};
 
@@ -45,65 +43,10 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
     ))
 }
 
-/// Names the machines that only the spread paces.
-pub(super) fn timed_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
-    bundle.options.max_failures?;
-    let nodes: Vec<NodeId> = inventory.nodes_without_admission(key).into_iter().cloned().collect();
-    if nodes.is_empty() {
-        return None;
-    }
-    let mut warning = format!(
-        "these machines start within {}, without waiting for the passes of others, because their node, hub or `sync` runs \
-         0.5.0: {}",
-        format_time(bundle.fields.spread_ms),
-        format_nodes(&nodes)
-    );
-    if bundle.fields.spread_ms < REJECTION_DELAY_MS {
-        warning += "; all of them can fail before the deployment halts, so omit the field `spread_ms` for a safe default";
-    }
-    Some(warning)
-}
-
-/// Names the machines that skip their admission while their service is unhealthy.
-pub(super) fn exempt_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
-    bundle.options.max_failures?;
-    let nodes: Vec<NodeId> = inventory.nodes_without_spare_places(key).into_iter().cloned().collect();
-    if nodes.is_empty() || bundle.fields.force {
-        return None;
-    }
-    Some(format!(
-        "these machines ignore the limit on failures while they boot or their service is unhealthy, because their node, hub or \
-         `sync` runs 0.6.0: {}",
-        format_nodes(&nodes)
-    ))
-}
-
 pub(super) fn withdrawn_files(key: &Key, bundle: &Bundle, agent: &Agent, now: Instant) -> Option<String> {
     let is_withdrawn = agent.is_withdrawn(key, &bundle.fields.digest, now);
     is_withdrawn
         .then(|| "a rollback has withdrawn these files, and this deployment brings them back".to_owned())
-}
-
-/// Names the machines that would reject the format of the bundle, or ignore its options.
-pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
-    let effect = match (bundle.options.try_keys, bundle.options.max_failures) {
-        _ if bundle.fields.format == FORMAT_WITH_CHUNKS => {
-            "keep their files, and reject a bundle of this size"
-        }
-        _ if bundle.fields.format == FORMAT_WITH_MARKS => "reject a bundle with private or literal files",
-        (true, Some(_)) => "ignore the field `try_keys` and the field `max_failures`",
-        (true, None) => "ignore the field `try_keys`",
-        (false, Some(_)) => "ignore the field `max_failures`",
-        (false, None) => return None,
-    };
-    let nodes: Vec<NodeId> = inventory.nodes_without_options(key).into_iter().cloned().collect();
-    if nodes.is_empty() {
-        return None;
-    }
-    Some(format!(
-        "these machines will {effect} until their node and `sync` are upgraded to 0.5.0: {}",
-        format_nodes(&nodes)
-    ))
 }
 
 pub(super) fn format_nodes(nodes: &[NodeId]) -> String {
