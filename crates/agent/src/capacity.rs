@@ -4,6 +4,7 @@
 //! memory. Both apply only to client writes that grow the store. Replicated writes are always accepted, because
 //! replicas could not converge otherwise.
 
+use crate::LOG_TARGET;
 use rumormill_api::{CapacityLevel, CapacityView};
 use rumormill_core::{NodeId, Store};
 use tracing::{info, warn};
@@ -129,10 +130,10 @@ impl StoreCapacity {
             } else {
                 "nearly full"
             };
-            warn!(target: "rumormill_node::capacity", %node, limit, used_percent, "the store is {state}; delete keys, or raise the limit on all nodes");
+            warn!(target: LOG_TARGET, %node, limit, used_percent, "the store is {state}; delete keys, or raise the limit on all nodes");
             self.logged_level = level;
         } else if ratio < CLEAR_RATIO && self.logged_level != CapacityLevel::Ok {
-            info!(target: "rumormill_node::capacity", %node, limit, used_percent, "the store has free capacity again");
+            info!(target: LOG_TARGET, %node, limit, used_percent, "the store has free capacity again");
             self.logged_level = CapacityLevel::Ok;
         }
     }

@@ -53,3 +53,6 @@ mod imitation;
 pub use agent::{Agent, AgentConfig, CheckReport, NotComplete, Output, UncommittedChanges};
 pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
 pub use recovery::{Recovered, Savers};
+
+/// The target of the agent's log messages. The documented filter `rumormill_node=debug` must select them.
+const LOG_TARGET: &str = "rumormill_node::agent";

@@ -3,6 +3,7 @@
 //! A name may resolve to many nodes, including this one. Its records change, and a new name may be incomplete at first,
 //! which would otherwise leave early nodes isolated permanently. The driver therefore resolves it for as long as the node runs.
 
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use rumormill_core::{Address, Engine, Instant, Store};
 use std::collections::BTreeSet;
@@ -55,7 +56,7 @@ impl SeedName {
         for address in found {
             let is_member = endpoint(&address).is_some_and(|endpoint| members.contains(&endpoint));
             if !is_member && !self.seeds.contains(&address) {
-                debug!(target: "rumormill_node::discovery", %address, "the seed name resolved to a new address; joining");
+                debug!(target: LOG_TARGET, %address, "the seed name resolved to a new address; joining");
                 engine.join(address.clone(), now);
                 self.seeds.push(address);
             }

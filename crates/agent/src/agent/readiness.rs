@@ -2,6 +2,7 @@
 //! can stop the next one.
 
 use super::state::Agent;
+use crate::LOG_TARGET;
 use crate::rebuild::node_that_stops_updates;
 use rumormill_api::{NOT_CHECKED, StallView, SyncView};
 use rumormill_core::engine::{Readiness, SyncState};
@@ -121,7 +122,7 @@ impl Agent {
         self.next_wait_log_at = now + WAIT_LOG_INTERVAL;
         let sync = self.sync_view(now);
         if let Some(remedy) = sync.remedy() {
-            warn!(target: "rumormill_node::handle", node = %self.engine.id(), "the node is {sync}; {remedy}");
+            warn!(target: LOG_TARGET, node = %self.engine.id(), "the node is {sync}; {remedy}");
         }
     }
 
@@ -137,9 +138,9 @@ impl Agent {
         }
         match &reason {
             Some(reason) => {
-                warn!(target: "rumormill_node::handle", %node, "replication has stalled: {reason}")
+                warn!(target: LOG_TARGET, %node, "replication has stalled: {reason}")
             }
-            None => info!(target: "rumormill_node::handle", %node, "replication is no longer stalled"),
+            None => info!(target: LOG_TARGET, %node, "replication is no longer stalled"),
         }
         self.incidents.on_stall(
             node,

@@ -2,6 +2,7 @@
 
 use super::machines::{DemoError, Machines};
 use super::plan::{self, Participants, Settings, Step, Wait};
+use crate::LOG_TARGET;
 use crate::observe::member_address;
 use crate::request::{Request, Session, WriteKey};
 use crate::write::Condition;
@@ -93,7 +94,7 @@ impl Director {
             self.waited_ms = 0;
             if let Err(error) = self.perform_step(machines, step).await {
                 // The visitor may have crashed the writer.
-                tracing::info!(%error, "the experiment has ended early");
+                tracing::info!(target: LOG_TARGET, %error, "the experiment has ended early");
                 self.abandon_steps(machines).await;
             }
         }

@@ -11,6 +11,7 @@ use super::record::HistoryRecord;
 use super::recorder::{History, ReadClock};
 use super::state::{HistorySettings, HistoryState, unversioned_value_hash};
 use super::version::{Author, Version, VersionKind, is_value_without_ttl};
+use crate::LOG_TARGET;
 use crate::files::Files;
 use rumormill_core::Store;
 use rumormill_core::store::{Key, Reading};
@@ -32,7 +33,7 @@ pub(crate) fn open_history(
 ) -> Option<Arc<History>> {
     if settings.bytes_max == 0 {
         if let Some(Err(error)) = directory.map(file::remove_history_file) {
-            warn!(target: "rumormill_node::history::load", %error, "failed to remove the history file; delete history.log in the data directory");
+            warn!(target: LOG_TARGET, %error, "failed to remove the history file; delete history.log in the data directory");
         }
         return None;
     }
@@ -49,7 +50,7 @@ pub(crate) fn open_history(
         };
         if let Some(error) = problem {
             let directory = directory.path().display();
-            warn!(target: "rumormill_node::history::load", %directory, %error, "failed to read part of the history; continuing without it");
+            warn!(target: LOG_TARGET, %directory, %error, "failed to read part of the history; continuing without it");
         }
     }
     apply_purge_marks(&mut state);

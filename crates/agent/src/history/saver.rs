@@ -7,6 +7,7 @@ use super::file::{self, HistoryFile};
 use super::frame::Checkpoint;
 use super::journal::{HistoryBatch, UnsavedRecords};
 use super::recorder::History;
+use crate::LOG_TARGET;
 use crate::files::Files;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -131,7 +132,7 @@ impl HistoryFileState {
     fn record_failure(&mut self, error: &io::Error) {
         self.current = None;
         if !std::mem::replace(&mut self.is_failing, true) {
-            warn!(target: "rumormill_node::history::saver", %error, "failed to save the history; keeping it in memory and retrying");
+            warn!(target: LOG_TARGET, %error, "failed to save the history; keeping it in memory and retrying");
         }
     }
 }
@@ -166,7 +167,7 @@ impl FileRewrite {
             Ok(file) => {
                 files.current = file;
                 if std::mem::take(&mut files.is_failing) {
-                    info!(target: "rumormill_node::history::saver", "the history is being saved again");
+                    info!(target: LOG_TARGET, "the history is being saved again");
                 }
                 Ok(())
             }

@@ -1,5 +1,6 @@
 //! Logs each change of the reported state, and the mistakes that would leave a new machine waiting.
 
+use super::SYNC_LOG_TARGET;
 use super::node_view::Logged;
 use super::state::Installer;
 use crate::deploy::inventory::describe_cause;
@@ -18,14 +19,14 @@ impl Installer {
         };
         let previous = std::mem::replace(&mut self.node.logged, present);
         if present.lacks_key && !previous.lacks_key {
-            warn!(target: "rumormill::sync", key = self.config.key, "the key does not exist; check its name, or run `rumormill deploy apply --create`");
+            warn!(target: SYNC_LOG_TARGET, key = self.config.key, "the key does not exist; check its name, or run `rumormill deploy apply --create`");
         }
         if present.lacks_service && !previous.lacks_service {
-            warn!(target: "rumormill::sync", service = self.config.service, "the node has no instance of the service; check its name, or register it with a health check");
+            warn!(target: SYNC_LOG_TARGET, service = self.config.service, "the node has no instance of the service; check its name, or register it with a health check");
         }
         if present.state != previous.state || present.cause != previous.cause {
             let cause = present.cause.map(describe_cause);
-            info!(target: "rumormill::sync", state = present.state.as_str(), cause, "the state has changed");
+            info!(target: SYNC_LOG_TARGET, state = present.state.as_str(), cause, "the state has changed");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The state of one `sync` process, and the transitions that several inputs share.
 
+use super::SYNC_LOG_TARGET;
 use super::backoff::Backoff;
 use super::journal::{Change, Journal};
 use super::node_view::{Canary, NodeView};
@@ -167,7 +168,7 @@ impl Installer {
     }
 
     pub(super) fn accept(&mut self, release: Release) {
-        info!(target: "rumormill::sync", revision = release.bundle.fields.revision, "accepted the files");
+        info!(target: SYNC_LOG_TARGET, revision = release.bundle.fields.revision, "accepted the files");
         self.journal.record_mut(&Change::of_bundle(&release.bundle)).has_passed = true;
         // After a rollback, the verdict on the latest data still holds.
         if self.releases.candidate.is_some() {
@@ -187,7 +188,7 @@ impl Installer {
             return;
         }
         let Trial { change, kind, before, .. } = candidate.trial;
-        warn!(target: "rumormill::sync", revision = change.bundle.fields.revision, "{output}; restoring the last good files");
+        warn!(target: SYNC_LOG_TARGET, revision = change.bundle.fields.revision, "{output}; restoring the last good files");
         self.journal.record_mut(&change).failure = Some(cause);
         self.schedule.failed_at = now;
         self.work.job = None;

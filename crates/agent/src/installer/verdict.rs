@@ -1,6 +1,7 @@
 //! Observes the machine after a switch that no trial judges. After a restore, this shows whether the change had caused the
 //! failure.
 
+use super::SYNC_LOG_TARGET;
 use super::journal::{Change, Journal};
 use super::reach::Reach;
 use rumormill_api::reports::Evidence;
@@ -63,12 +64,12 @@ impl Verdict {
         let revision = &change.bundle.fields.revision;
         match symptom {
             Symptom::Unhealthy if has_passed_check => {
-                warn!(target: "rumormill::sync", revision, "rejected the change, because the restore cured the service");
+                warn!(target: SYNC_LOG_TARGET, revision, "rejected the change, because the restore cured the service");
                 journal.record_mut(change).is_rejected = true;
             }
             Symptom::Disconnected(reach) if reach.unconfirmed(evidence, loaded_us).is_empty() => {}
             Symptom::Disconnected(_) if evidence.now_us >= loaded_us + RECONNECT_TIME.as_micros() => {
-                warn!(target: "rumormill::sync", revision, "the attempt does not count, because connecting also fails after the restore");
+                warn!(target: SYNC_LOG_TARGET, revision, "the attempt does not count, because connecting also fails after the restore");
                 journal.record_mut(change).refund_attempt();
             }
             Symptom::Unhealthy | Symptom::Disconnected(_) => return,

@@ -9,6 +9,7 @@ use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_
 use super::responses::{self, Differences};
 use super::subscriptions::Subscriptions;
 use super::throttle::{Throttle, WRITE_COST, read_cost};
+use crate::LOG_TARGET;
 use crate::deploy::fleet::Fleet;
 use crate::deploy::registers::{RunningHub, limit_absent_keys, validate_report};
 use crate::history::recorder::History;
@@ -21,8 +22,6 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 use std::collections::{BTreeMap, VecDeque};
 use tracing::{debug, warn};
-
-const LOG_TARGET: &str = "rumormill_node::leaves";
 
 /// A change notifies this many leaves per interval, so that their requests do not delay gossip.
 const NOTIFIED_MAX: usize = 25;

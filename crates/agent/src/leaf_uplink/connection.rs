@@ -2,6 +2,7 @@
 
 use super::chunks::{ChunkQueue, ChunkRequest};
 use super::mirror::Mirror;
+use crate::LOG_TARGET;
 use crate::leaf_hub::Grant;
 use crate::leaf_hub::protocol::{Entry, KeyRange, LeafMessage, REQUEST_ITEMS_MAX};
 use rumormill_core::store::{Key, Value};
@@ -168,7 +169,7 @@ impl Transfers {
                     self.ahead.insert(entry.key, since);
                     continue;
                 }
-                warn!(target: "rumormill_node::leaf", key = %entry.key, "the cluster has lost a write that this leaf had; using the hub's value");
+                warn!(target: LOG_TARGET, key = %entry.key, "the cluster has lost a write that this leaf had; using the hub's value");
             }
             chunks.review(entry.key.clone());
             applied.push(entry.key.clone());

@@ -6,6 +6,7 @@ use super::heartbeat::Heartbeat;
 use super::mirror::Mirror;
 use super::redial::Redial;
 use super::reports::Reports;
+use crate::LOG_TARGET;
 use crate::deploy::registers::read_reports;
 use crate::leaf_hub::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX, RESPONSE_TIMEOUT,
@@ -22,8 +23,6 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store};
 use std::collections::{BTreeMap, VecDeque};
 use tracing::{info, warn};
-
-const LOG_TARGET: &str = "rumormill_node::leaf";
 
 /// How long a session must last to count as working. Each one causes writes, so immediate closures need a backoff.
 const WORKING_TIME: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! One node's view of one rate limit.
 
 use super::segment::{self, SLOTS_MAX, Slot};
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::write::is_active_member;
 use rumormill_core::store::{Key, RATE_PREFIX, Reading, Value};
@@ -196,7 +197,7 @@ impl RateTable {
                 // The key is reserved, so it cannot contain another kind of value.
                 let _ = agent.engine_mut(now).set(&key, value, Some(ttl), now);
             } else if !mem::replace(&mut self.window.has_withheld_counts, true) {
-                warn!(target: "rumormill_node::rate_limit", node = %agent.engine.id(), limit = setting, "the store is too full to share the counts of further users, so each node limits them alone; raise the store's limit");
+                warn!(target: LOG_TARGET, node = %agent.engine.id(), limit = setting, "the store is too full to share the counts of further users, so each node limits them alone; raise the store's limit");
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The copy of a held node's data before a discard or a merge, in the format of a backup.
 
+use crate::LOG_TARGET;
 use crate::backup::encode_store;
 use crate::error::WriteFileError;
 use crate::files::Files;
@@ -80,7 +81,7 @@ impl CopySaver {
             self.files
                 .replace(&name, &copy.to_backup())
                 .map_err(|cause| WriteFileError { name: name.clone(), cause })?;
-            warn!(target: "rumormill_node::rebuild", file = %self.files.path().join(name).display(), "saved this node's old data as a backup");
+            warn!(target: LOG_TARGET, file = %self.files.path().join(name).display(), "saved this node's old data as a backup");
             self.unsaved.pop();
         }
         Ok(mem::take(&mut self.withheld_changes))

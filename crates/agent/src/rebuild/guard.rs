@@ -14,6 +14,7 @@ use super::message::{GuardFrame, HeldRecord, Offer, TransferMessage};
 use super::registers;
 use super::replaced::list_replaced;
 use super::transfer::{self, Download};
+use crate::LOG_TARGET;
 use crate::deploy::dial_back;
 use crate::identity::{Comparison, LatestRefusal, OwnIdentity};
 use crate::leaf_hub::registers::known_hubs;
@@ -24,8 +25,6 @@ use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::wire::{self, CloseReason, Hello, Message};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store};
 use tracing::{info, warn};
-
-const LOG_TARGET: &str = "rumormill_node::rebuild";
 
 /// Time without progress after which a paused or transferring link is closed. A batch takes 8 s at 64 kbit/s.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,12 +2,11 @@
 
 use super::guard::EpochGuard;
 use super::message::Offer;
+use crate::LOG_TARGET;
 use crate::identity::{LatestRefusal, REFUSAL_REASON, Refusal, Relation};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Duration, Engine, Instant, LinkId, Store};
 use tracing::warn;
-
-const LOG_TARGET: &str = "rumormill_node::identity";
 
 /// Time without a further attempt after which a refusal is no longer reported. A seed is redialled at least every 30 s.
 const REFUSAL_TTL: Duration = Duration::from_secs(120);

@@ -1,6 +1,7 @@
 //! Aborts rollouts, directly or on behalf of a rollback or a revocation.
 
 use super::session::{Request, Session, call, require_ready, save};
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::error::Stopped;
 use crate::reserved::apply_write;
@@ -35,7 +36,7 @@ impl Request for AbortRollout {
             }
             let write = rollout::abort(&key, &token, agent.engine.state(), now);
             apply_write(write.ok_or(RolloutError::Ended(current.state))?, &mut agent.engine, now);
-            info!(target: "rumormill_node::rollouts::calls", node = %agent.engine.id(), %key, rollout = %current.id, "aborted a rollout");
+            info!(target: LOG_TARGET, node = %agent.engine.id(), %key, rollout = %current.id, "aborted a rollout");
             agent.rollout(&key, now)
         });
         let mut rollout = abort.await??;
@@ -86,7 +87,7 @@ fn abort_with(
         agent.require_member()?;
         let Some(write) = abort(plan, agent.engine.state(), now) else { continue };
         apply_write(write, &mut agent.engine, now);
-        info!(target: "rumormill_node::rollouts::aborts", node = %agent.engine.id(), key = %plan.key, rollout = %plan.id, "aborted a rollout");
+        info!(target: LOG_TARGET, node = %agent.engine.id(), key = %plan.key, rollout = %plan.id, "aborted a rollout");
         aborted.extend(Status::read(agent.engine.state(), &plan.key));
     }
     Ok(describe(&aborted, agent, now))

@@ -10,6 +10,7 @@ use super::session::{Request, Session, call, require_disk, require_ready, save};
 use super::start_rollout::{
     DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_participants,
 };
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::chunks;
 use crate::deploy::registers::value_stamp;
@@ -364,7 +365,7 @@ impl Deployment {
         for write in writes {
             apply_write(write, &mut agent.engine, now);
         }
-        info!(target: "rumormill_node::deploy", node = %agent.engine.id(), key = %self.key, rollout = %rollout.id, "started a deployment");
+        info!(target: LOG_TARGET, node = %agent.engine.id(), key = %self.key, rollout = %rollout.id, "started a deployment");
         Ok(start)
     }
 

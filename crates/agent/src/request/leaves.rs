@@ -2,6 +2,7 @@
 
 use super::session::{Request, Session, call, require_disk, require_ready, save_regardless};
 use super::start_rollout::{admit_plan, require_synced};
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::Stopped;
@@ -89,7 +90,7 @@ impl GrantLeaf {
             }
         };
         identity.write_grant(&grant, &mut agent.engine, now);
-        info!(target: "rumormill_node::leaves", leaf = %identity, prefixes = ?grant.scope.prefixes(), "granted a leaf its keys");
+        info!(target: LOG_TARGET, leaf = %identity, prefixes = ?grant.scope.prefixes(), "granted a leaf its keys");
         Ok(())
     }
 }
@@ -140,7 +141,7 @@ impl RemoveLeaf {
         }
         for identity in &identities {
             identity.remove(&mut agent.engine, now);
-            info!(target: "rumormill_node::leaves", leaf = %identity, "removed a leaf");
+            info!(target: LOG_TARGET, leaf = %identity, "removed a leaf");
         }
         Ok(identities)
     }

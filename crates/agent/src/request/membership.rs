@@ -1,6 +1,7 @@
 //! Changes this node's membership, and removes other members.
 
 use super::session::{Request, Session, call, save_regardless};
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
@@ -113,7 +114,7 @@ fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
     let lacked_data = agent.engine.accept_data_loss(now);
     if lacked_data {
         agent.guard.identity.give_up_on_seeds(&agent.engine);
-        warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
+        warn!(target: LOG_TARGET, node = %agent.engine.id(), "an operator accepted the loss of the missing data");
     }
     lacked_data
 }

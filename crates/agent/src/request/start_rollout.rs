@@ -1,6 +1,7 @@
 //! Starts a rollout: validates the request, selects the participants, surveys them, and writes the plan.
 
 use super::session::{Request, Session, call, require_disk, require_ready, save};
+use crate::LOG_TARGET;
 use crate::agent::Agent;
 use crate::capacity::{ExceededLimit, Growth};
 use crate::chunks::require_chunks;
@@ -98,7 +99,7 @@ impl Request for StartRollout {
                 apply_write(write, &mut agent.engine, now);
             }
             let key = &request.proposal.key;
-            info!(target: "rumormill_node::rollouts::start", node = %agent.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
+            info!(target: LOG_TARGET, node = %agent.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
             response.started = true;
             Ok(response)
         });

@@ -1,6 +1,7 @@
 //! Names, scans and writes reserved registers.
 
 use super::table::Family;
+use crate::LOG_TARGET;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Engine, Instant, Store};
 use rumormill_rollout::Write;
@@ -60,6 +61,6 @@ impl Family {
 /// ending, or a leaf from being removed.
 pub(crate) fn apply_write(write: Write, engine: &mut Engine<Store>, now: Instant) {
     if let Err(error) = engine.write(now, |store| write.apply(store, now)) {
-        error!(target: "rumormill_node::rollouts::local", node = %engine.id(), %error, "failed to make an internal write, which is a bug");
+        error!(target: LOG_TARGET, node = %engine.id(), %error, "failed to make an internal write, which is a bug");
     }
 }

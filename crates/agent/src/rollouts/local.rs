@@ -9,6 +9,7 @@ use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::ReadinessSurvey;
 use super::turns::{OLD_FILES_ADVICE, Turns};
 use super::view;
+use crate::LOG_TARGET;
 use crate::chunks;
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
@@ -258,7 +259,7 @@ impl LocalRollouts {
             Action::SaveMark(id) => self.mark_updates.push(MarkUpdate::Started(id)),
             Action::Write(write) => apply_write(write, engine, now),
             Action::Commit { id, write, token } => {
-                info!(target: "rumormill_node::rollouts::local", node = %engine.id(), key = %write.key, rollout = %id, "committing a rollout");
+                info!(target: LOG_TARGET, node = %engine.id(), key = %write.key, rollout = %id, "committing a rollout");
                 let Some(history) = history else { return apply_write(write, engine, now) };
                 history.set_author_token(Some(token.into()));
                 apply_write(write, engine, now);
@@ -280,11 +281,11 @@ impl LocalRollouts {
         for StagedRollout { id, key } in previous.iter().filter(|rollout| !current.contains(rollout)) {
             let status = Status::read(engine.state(), key);
             if status.is_none_or(|status| !status.key_has_target()) {
-                warn!(target: "rumormill_node::rollouts::local", %node, %key, rollout = %id, "withdrew a staged value; see `rumormill rollout status`");
+                warn!(target: LOG_TARGET, %node, %key, rollout = %id, "withdrew a staged value; see `rumormill rollout status`");
             }
         }
         for StagedRollout { id, key } in current.iter().filter(|rollout| !previous.contains(rollout)) {
-            info!(target: "rumormill_node::rollouts::local", %node, %key, rollout = %id, "staged the value of a rollout");
+            info!(target: LOG_TARGET, %node, %key, rollout = %id, "staged the value of a rollout");
         }
     }
 }

@@ -6,6 +6,7 @@
 //! The file also records whether the node has peers. A node that restarts while it is cut off could otherwise take itself
 //! for a cluster of one.
 
+use crate::LOG_TARGET;
 use crate::files::Files;
 use rumormill_rollout::{Mark, RolloutId};
 use serde::{Deserialize, Serialize};
@@ -87,7 +88,7 @@ impl RolloutStartMarks {
             MarkUpdate::HasPeers(has_peers) => {
                 self.contents.has_peers = Some(has_peers);
                 if let Err(reason) = self.write(&self.contents, files) {
-                    warn!(target: "rumormill_node::rollouts::marks", %reason, "failed to record whether this node has peers");
+                    warn!(target: LOG_TARGET, %reason, "failed to record whether this node has peers");
                 }
                 self
             }

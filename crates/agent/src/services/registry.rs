@@ -7,6 +7,7 @@ use super::check::{CHECK_PREFIX, Check, CheckDefinition, OutputVersion, Registra
 use super::entry::InstanceEntry;
 use super::limits;
 use super::table::{InstanceTable, NodeChecks};
+use crate::LOG_TARGET;
 use crate::checks::RecentRuns;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{CheckResult, Engine, Health, Instance, Instant, InvalidMetadata, Store};
@@ -202,7 +203,7 @@ impl ServiceRegistry {
         self.published_revision = self.table.revisions().published_instances;
         let node_checks = self.table.node_check_results(OutputVersion::Published);
         if let Err(why) = engine.replace_instances(self.table.published_instances(), node_checks, now) {
-            error!(target: "rumormill_node::services::registry", node = %engine.id(), %why, "failed to publish the service instances, which is a bug");
+            error!(target: LOG_TARGET, node = %engine.id(), %why, "failed to publish the service instances, which is a bug");
         }
     }
 

@@ -6,6 +6,7 @@
 use super::registry::ServiceRegistry;
 use super::snapshot::SavedRegistry;
 use super::table::RegistryRevisions;
+use crate::LOG_TARGET;
 use crate::error::WriteFileError;
 use crate::files::Files;
 use rumormill_core::{Duration, Instant};
@@ -50,7 +51,7 @@ impl SavedInstances {
         let registry = match files.read(FILE) {
             Ok(Some(bytes)) => parse(&bytes, unix, now).unwrap_or_else(|why| {
                 let quarantined = files.rename(FILE, &format!("{FILE}.damaged")).is_ok();
-                error!(target: "rumormill_node::disk", file = %path.display(), %why, quarantined, "failed to read the saved service instances; register them again");
+                error!(target: LOG_TARGET, file = %path.display(), %why, quarantined, "failed to read the saved service instances; register them again");
                 ServiceRegistry::default()
             }),
             Ok(None) => ServiceRegistry::default(),
