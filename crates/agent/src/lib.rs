@@ -39,6 +39,7 @@ pub mod rebuild;
 mod incidents;
 mod diagnosis;
 pub mod misconfiguration;
+mod outdated;
 mod recovery;
 mod agent;
 pub mod commit;

@@ -1,7 +1,8 @@
 //! Settings that let a node start and look healthy, but that defeat their purpose. The node logs them, and its status lists them.
 //!
-//! None of them stops the node, because a proxy can make an odd address work, and because earlier versions accepted them.
+//! None of them stops the node, because a proxy can make an odd address work, and because an outdated member still gossips.
 
+use rumormill_api::inventory::abbreviate;
 use rumormill_core::{Address, Duration, Engine, Instant, Member, NodeId, Status, Store};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -26,6 +27,11 @@ pub enum Misconfiguration {
          set `listen` to 0.0.0.0:{}", .listen.port()
     )]
     LoopbackListener { listen: SocketAddr, address: Address },
+    #[error(
+        "these members run a release before 0.7.0, which this node does not support: {}; upgrade them to 0.7.0 first",
+        format_names(.nodes)
+    )]
+    OutdatedMembers { nodes: Vec<NodeId> },
 }
 
 /// Checks that other nodes can reach a node that listens on `listen` at the address that it advertises.
@@ -89,6 +95,11 @@ fn shared_address(first: &Member, second: &Member) -> Option<Misconfiguration> {
         second: second.id.clone(),
         address: address.clone(),
     })
+}
+
+fn format_names(nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    abbreviate(&names, names.len())
 }
 
 fn ip_of(address: &Address) -> Option<IpAddr> {

@@ -13,8 +13,8 @@ use rumormill_api::held::Decision;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Saved;
-use rumormill_core::{Duration, Engine, Event, Input, Instant, Store};
 use rumormill_rollout::RolloutId;
+use rumormill_core::{Duration, Engine, Event, Input, Instant, LinkId, Store};
 use std::mem;
 use std::sync::Weak;
 
@@ -66,6 +66,11 @@ impl Agent {
             self.on_store_replaced(previous, now);
         }
         self.handle_admitted_inputs(now);
+    }
+
+    /// Handles the version of Rumormill that the peer of a new link runs, such as `0.7.0`. Call this before the link's first frame.
+    pub fn handle_peer_version(&mut self, link: LinkId, version: &str, now: Instant) {
+        self.outdated_members.on_peer_version(link, version, now);
     }
 
     /// Returns the time at which the agent needs [`Input::Timeout`].
@@ -193,6 +198,7 @@ impl Agent {
         if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
             return;
         }
+        self.outdated_members.on_engine_input(&input, &self.engine.config().cluster);
         let is_timeout = matches!(input, Input::Timeout);
         self.engine_mut(now).handle(input, now);
         if !is_timeout {
@@ -268,6 +274,7 @@ impl Agent {
             self.guard.on_round(&mut self.engine, now);
             self.update_hold_incidents(now);
             self.update_refusal_incident(now);
+            self.outdated_members.on_round(&self.engine, now);
             self.advance_startup(now);
             self.log_wait_for_seed(now);
             self.report_replication_stall(now);

@@ -36,6 +36,7 @@ impl Agent {
 
     pub(crate) fn misconfigurations(&self, now: Instant) -> Vec<Misconfiguration> {
         let mut all = Vec::from_iter(self.reported_misconfigurations.iter().cloned());
+        all.extend(self.outdated_members.warning(&self.engine));
         // The address of a leaf is never dialled.
         if self.uplink.is_none() {
             all.extend(check_members(&self.engine, now));

@@ -15,6 +15,7 @@ use crate::leaf_hub::LeafHub;
 use crate::leaf_hub::registers::read_fleet;
 use crate::leaf_uplink::Uplink;
 use crate::misconfiguration::Misconfiguration;
+use crate::outdated::OutdatedMembers;
 use crate::rebuild::{EpochGuard, OldDataCopies};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
@@ -78,6 +79,7 @@ pub struct Agent {
     pub(super) disk_fault: Option<String>,
     /// The misconfigurations that only the driver can notice.
     pub(super) reported_misconfigurations: BTreeSet<Misconfiguration>,
+    pub(super) outdated_members: OutdatedMembers,
     pub(crate) survey_count: u64,
     pub(crate) input_time: Arc<InputTime>,
     pub(super) incidents: Incidents,
@@ -129,6 +131,7 @@ impl Agent {
             has_disk: config.has_disk,
             disk_fault: None,
             reported_misconfigurations: BTreeSet::new(),
+            outdated_members: OutdatedMembers::default(),
             fleet: read_fleet(engine.state()),
             engine,
             capacity,
