@@ -5,6 +5,7 @@ use super::state::Agent;
 use crate::checks::{RecentRuns, Report};
 use crate::history::HistoryBatch;
 use crate::history::retention::HistoryLimits;
+use crate::incidents::Fault;
 use crate::rebuild::OldDataCopy;
 use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::services::MonitorOwner;
@@ -13,8 +14,8 @@ use rumormill_api::held::Decision;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Saved;
-use rumormill_rollout::RolloutId;
 use rumormill_core::{Duration, Engine, Event, Input, Instant, LinkId, Store};
+use rumormill_rollout::RolloutId;
 use std::mem;
 use std::sync::Weak;
 
@@ -124,12 +125,7 @@ impl Agent {
     /// Records why commits fail or stall, or with `None` that they succeed.
     pub fn set_disk_fault(&mut self, fault: Option<&str>, now: Instant) {
         self.disk_fault = fault.map(str::to_owned);
-        self.incidents.on_disk_fault(
-            self.engine.id(),
-            fault,
-            self.engine.members(),
-            self.engine.state().unix(now),
-        );
+        self.record_fault(Fault::Disk, fault, now);
     }
 
     /// Applies the results of checks, and publishes them as one update.
@@ -186,6 +182,12 @@ impl Agent {
 
     pub fn remove_consumer(&mut self, id: &ConsumerId) {
         self.rollouts.remove_consumer(id);
+    }
+
+    /// Opens or updates the incident of a fault of this node, or closes it if there is no reason.
+    pub(super) fn record_fault(&mut self, fault: Fault, reason: Option<&str>, now: Instant) {
+        let unix_now = self.engine.state().unix(now);
+        self.incidents.on_fault(self.engine.id(), fault, reason, self.engine.members(), unix_now);
     }
 
     fn handle_admitted_inputs(&mut self, now: Instant) {

@@ -3,6 +3,7 @@
 use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
 use crate::identity::Refusal;
+use crate::incidents::Fault;
 use crate::leaf_hub::registers::carry_over_removals;
 use crate::rebuild::{DeliberateJoin, OldDataCopy};
 use crate::tokens::carry_over_revocations;
@@ -53,12 +54,7 @@ impl Agent {
 
     pub(super) fn update_refusal_incident(&mut self, now: Instant) {
         let reason = self.guard.refusal(now).map(Refusal::to_string);
-        self.incidents.on_refusal(
-            self.engine.id(),
-            reason.as_deref(),
-            self.engine.members(),
-            self.engine.state().unix(now),
-        );
+        self.record_fault(Fault::Refusal, reason.as_deref(), now);
     }
 
     pub(super) fn on_store_replaced(&mut self, previous: Store, now: Instant) {

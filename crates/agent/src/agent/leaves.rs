@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use super::state::Agent;
+use crate::incidents::Fault;
 use crate::leaf_hub::registers::{announce_hub, known_hubs, read_fleet, update_fleet};
 use crate::leaf_hub::{HubContext, LeafHub, LeafIdentity, LeafRefusal, SessionId, views};
 use crate::leaf_uplink::{ConnectionId, Heartbeat, Uplink, UplinkInput};
@@ -110,8 +111,9 @@ impl Agent {
         if let Some(uplink) = &mut self.uplink {
             if matches!(event, Event::Round { .. }) {
                 let unix_now = self.engine.state().unix(now);
-                self.incidents.on_uplink_fault(
+                self.incidents.on_fault(
                     self.engine.id(),
+                    Fault::Uplink,
                     uplink.fault(now),
                     self.engine.members(),
                     unix_now,

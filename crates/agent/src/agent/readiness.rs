@@ -3,6 +3,7 @@
 
 use super::state::Agent;
 use crate::LOG_TARGET;
+use crate::incidents::Fault;
 use crate::rebuild::node_that_stops_updates;
 use rumormill_api::{NOT_CHECKED, StallView, SyncView};
 use rumormill_core::engine::{Readiness, SyncState};
@@ -142,12 +143,7 @@ impl Agent {
             }
             None => info!(target: LOG_TARGET, %node, "replication is no longer stalled"),
         }
-        self.incidents.on_stall(
-            node,
-            reason.as_deref(),
-            self.engine.members(),
-            self.engine.state().unix(now),
-        );
+        self.record_fault(Fault::Stall, reason.as_deref(), now);
     }
 
     /// Returns `true` for a leaf that has not copied its keys yet.

@@ -1,13 +1,13 @@
 //! Records in the open incidents which services have no usable instance. After the recovery, the records alone could not
 //! show that, because they do not count the healthy instances.
 
-use rumormill_api::IncidentView;
+use super::incident::Incident;
 use rumormill_core::{Engine, Health, Store, service_name};
 use std::collections::BTreeSet;
 
 /// Adds the services that are down now to the open incidents that affect them.
-pub(super) fn record(incidents: &mut [IncidentView], engine: &Engine<Store>) {
-    let is_failure = |incident: &IncidentView| incident.until_us.is_none() && !incident.maintenance;
+pub(super) fn record(incidents: &mut [Incident], engine: &Engine<Store>) {
+    let is_failure = |incident: &Incident| incident.is_open() && !incident.is_maintenance;
     if !incidents.iter().any(is_failure) {
         return;
     }

@@ -1,4 +1,5 @@
 use super::*;
+use rumormill_api::IncidentView;
 
 fn address() -> Option<rumormill_core::Address> {
     rumormill_core::Address::new("ws://c/gossip").ok()
@@ -20,7 +21,7 @@ fn browser_client_has_no_incidents() {
 }
 
 fn views(incidents: &Incidents) -> Vec<IncidentView> {
-    incidents.retained.clone()
+    incidents.retained.iter().map(|incident| incident.view()).collect()
 }
 
 /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
@@ -92,7 +93,7 @@ fn purge_closes_the_incident_and_a_later_forget_opens_none() {
     play(&mut incidents, "c", &[(1, Status::Left)]);
     let ends: Vec<_> =
         views(&incidents).into_iter().map(|incident| (incident.until_us, incident.then)).collect();
-    assert_eq!(ends, [(Some(5), Some(REMOVED.to_owned()))]);
+    assert_eq!(ends, [(Some(5), Some("removed".to_owned()))]);
 }
 
 #[test]
@@ -124,7 +125,7 @@ fn member_incident_names_the_services_of_the_generation_that_failed() {
     update(2, Status::Alive, "mail", true);
     update(2, Status::Down, "mail", true);
     update(3, Status::Alive, "search", true);
-    let affected: Vec<_> = incidents.retained.clone().into_iter().map(|incident| incident.affected).collect();
+    let affected: Vec<_> = incidents.retained.iter().map(|incident| incident.affected.clone()).collect();
     assert_eq!(affected, [["shop"], ["mail"]]);
 }
 
@@ -209,7 +210,7 @@ fn restart_is_not_reported_as_a_withdrawal() {
         incidents.on_event(&event, &members, Instant::from_micros(2));
     }
     let ends: Vec<_> = views(&incidents).into_iter().filter_map(|incident| incident.then).collect();
-    assert_eq!(ends, ["restarted", WITHDRAWN]);
+    assert_eq!(ends, ["restarted", "withdrawn"]);
 }
 
 #[test]
@@ -258,6 +259,30 @@ fn maintenance_of_a_failing_instance_is_a_separate_incident() {
         incidents.on_event(&event, &members, Instant::ZERO);
         incidents.classify_service_incidents([(&member, Arc::new(instance))].into_iter());
     }
-    let kept = incidents.retained.iter().map(|incident| (incident.reason.as_str(), incident.maintenance));
+    let kept = incidents.retained.iter().map(|incident| (incident.reason.as_str(), incident.is_maintenance));
     assert_eq!(kept.collect::<Vec<_>>(), [("HTTP 503", false), ("upgrade", true), ("refused", false)]);
+}
+
+#[test]
+fn instance_with_the_name_of_an_internal_incident_keeps_its_own() {
+    let node = NodeId::new("c").expect("valid");
+    let members = [Member::new(node.clone(), Generation(1), Status::Alive, address())].into_iter().collect();
+    let later = Instant::ZERO + MERGE_OPEN_FOR;
+    for id in
+        ["old data", "cluster data", "data directory", "hub connection", "other cluster", "missing writes"]
+    {
+        let mut incidents = Incidents::default();
+        let health = Some(Health::Down);
+        let event = Event::Service { node: node.clone(), name: id.into(), health, reason: "".into() };
+        incidents.on_event(&event, &members, Instant::ZERO);
+
+        incidents.on_event(&Event::Round { number: 1 }, &members, later);
+        incidents.on_holds(&node, &HeldView::default(), &members, later);
+        for fault in [Fault::Disk, Fault::Uplink, Fault::Refusal, Fault::Stall] {
+            incidents.on_fault(&node, fault, None, &members, later);
+        }
+
+        let ends: Vec<_> = views(&incidents).into_iter().map(|incident| incident.then).collect();
+        assert_eq!(ends, [None], "{id}");
+    }
 }
