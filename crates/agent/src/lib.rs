@@ -48,8 +48,6 @@ pub mod revisions;
 pub mod request;
 pub mod observe;
 pub mod demo;
-#[cfg(any(test, feature = "imitation"))]
-mod imitation;
 
 pub use agent::{Agent, AgentConfig, CheckReport, NotComplete, Output, UncommittedChanges};
 pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};

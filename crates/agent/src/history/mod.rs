@@ -37,8 +37,6 @@ pub(crate) mod plan;
 mod obstacles;
 pub(crate) mod prefix_plan;
 pub(crate) mod purge_plan;
-#[cfg(any(test, feature = "imitation"))]
-pub(crate) mod imitation;
 #[cfg(test)]
 mod tests;
 

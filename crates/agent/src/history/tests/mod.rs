@@ -2,6 +2,7 @@
 
 mod replica;
 mod replicas;
+mod format_1;
 mod storage;
 mod snapshot;
 

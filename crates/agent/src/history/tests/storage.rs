@@ -1,9 +1,10 @@
 //! The limits of the history, and its file.
 
+use super::format_1::format_1;
 use super::replica::{Replica, now, store, wait};
 use super::{DEFAULT, Directory, SMALL};
 use crate::history::state::HistorySettings;
-use crate::history::{FILE, HistoryError, imitation, load};
+use crate::history::{FILE, HistoryError, load};
 
 #[test]
 #[ignore = "second tier"]
@@ -174,7 +175,7 @@ fn full_file_of_format_1_opens_with_all_versions() {
         a.set("k", &number.to_string());
     }
     assert!(a.history.lock().table.memory_bytes() > SMALL.bytes_max);
-    directory.insert(FILE, imitation::format_1(&a.history, &a.store));
+    directory.insert(FILE, format_1(&a.history, &a.store));
     let upgraded = Replica::open(a.store.clone(), Some(&directory), SMALL);
     assert_eq!(upgraded.versions("k"), a.versions("k"));
 }
