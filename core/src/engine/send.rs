@@ -429,17 +429,7 @@ impl<S: State> Engine<S> {
         if requests_ack {
             self.attach_ack_request(to, &mut extensions);
         }
-        if message.kind().has_sync_flag() {
-            extensions.first_sync_flag = self.first_sync_flag();
-        }
-        if message.kind() == MessageKind::Summary && self.exchanges_down_records(to) {
-            extensions.down_members_hash = self.membership.list().down_members_hash();
-        }
-        extensions.has_undiallable_members =
-            message.kind() == MessageKind::Announce && self.undiallable_members().next().is_some();
-        if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
-            extensions.encoded_missing_writes = self.state.deficit();
-        }
+        self.add_node_state(to, &message, &mut extensions);
         let Some(state) = self.links.get_mut(link) else { return };
         let codec = state.codec;
         let kind = message.kind();
@@ -503,6 +493,23 @@ impl<S: State> Engine<S> {
         }
         self.send_frame(link, Some(to), (number, kind, write_count as u32, cause), frame);
         self.on_frame_queued(link, FrameClass::of(&numbered.message, cause, &extensions));
+    }
+
+    /// Adds the facts about this node that accompany this kind of message.
+    fn add_node_state(&self, to: &NodeId, message: &MessageOf<S>, extensions: &mut Extensions) {
+        let kind = message.kind();
+        if kind.has_sync_flag() {
+            extensions.first_sync_flag = self.first_sync_flag();
+        }
+        if kind == MessageKind::Summary && self.exchanges_down_records(to) {
+            extensions.down_members_hash = self.membership.list().down_members_hash();
+        }
+        if kind == MessageKind::Announce {
+            extensions.has_undiallable_members = self.undiallable_members().next().is_some();
+        }
+        if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
+            extensions.encoded_missing_writes = self.state.deficit();
+        }
     }
 
     /// Reports a message that cannot be sent, and ends the exchange to which it belongs.
