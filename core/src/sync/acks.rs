@@ -243,6 +243,13 @@ impl AckWaits {
         }
     }
 
+    /// Records that `peer` satisfies all current dependencies.
+    pub(crate) fn confirm_dependencies(&mut self, peer: &NodeId, now: Instant) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.record_ack(None, self.dependencies.revision(), now);
+        }
+    }
+
     /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set. Returns each of them
     /// with its number of acknowledgements.
     pub(crate) fn finish(

@@ -57,6 +57,11 @@ impl Acks {
         self.waits.discard_peer_acks(peer, now);
     }
 
+    /// Records that a peer's state is equal to this node's. That satisfies every dependency, so none needs to be sent.
+    pub(in crate::engine) fn on_equal_state(&mut self, peer: &NodeId, now: Instant) {
+        self.waits.confirm_dependencies(peer, now);
+    }
+
     pub(in crate::engine) fn on_store_replaced(&mut self) {
         self.waits.forget_dependencies();
     }

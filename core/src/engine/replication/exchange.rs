@@ -49,6 +49,7 @@ impl<S: State> Engine<S> {
         if self.role_of(from).is_replica() {
             self.on_equal_state(from, flag);
             self.on_handoff_complete(from, now);
+            self.acks.on_equal_state(from, now);
         }
         self.send_control(from, Message::InSync, Cause::Answer);
     }
