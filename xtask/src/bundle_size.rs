@@ -82,8 +82,8 @@ mod tests {
 
     #[test]
     fn shell_counts_towards_both_sections_and_once_towards_the_total() {
-        let folder = std::env::temp_dir().join(format!("rumormill-xtask-parts-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let folder = directory.path();
         for (name, bytes) in [
             ("rumormill-lab.js", 1),
             ("lab-1f_bg.wasm", 99),
@@ -94,7 +94,6 @@ mod tests {
         ] {
             fs::write(folder.join(name), vec![0; bytes]).unwrap();
         }
-        assert_eq!(parts(&folder).unwrap().map(|part| part.bytes), [21, 301, 4_000, 50_000, 54_321]);
-        fs::remove_dir_all(&folder).unwrap();
+        assert_eq!(parts(folder).unwrap().map(|part| part.bytes), [21, 301, 4_000, 50_000, 54_321]);
     }
 }

@@ -76,14 +76,14 @@ mod tests {
 
     #[test]
     fn outputs_of_own_packages_are_omitted() {
-        let target = std::env::temp_dir().join(format!("rumormill-cache-{}", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        let target = directory.path();
         let kept = ["debug/build/serde-json", "wasm32-wasip1/debug/build/bytes"];
         let omitted = ["debug/build/rumormill-core", "debug/rumormill"];
         for path in kept.into_iter().chain(omitted) {
             fs::create_dir_all(target.join(path)).unwrap();
         }
-        let outputs = third_party_outputs(&target, &["rumormill-core"]).unwrap();
-        fs::remove_dir_all(&target).unwrap();
+        let outputs = third_party_outputs(target, &["rumormill-core"]).unwrap();
         assert_eq!(outputs, kept.map(|path| target.join(path)));
     }
 }

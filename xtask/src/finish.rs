@@ -173,56 +173,55 @@ pub(crate) fn all_files(folder: &Path) -> Result<Vec<PathBuf>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tempfile::TempDir;
 
-    fn sample_bundle() -> PathBuf {
-        static NUMBER: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
-        let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let folder = env::temp_dir().join(format!("rumormill-finish-{}-{number}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
+    fn sample_bundle() -> TempDir {
+        let bundle = TempDir::new().unwrap();
+        let folder = bundle.path();
         fs::write(folder.join("index.html"), "./lab-worker.js ./lab.js ./lab_bg.wasm").unwrap();
         fs::write(folder.join("lab.js"), "").unwrap();
         fs::write(folder.join("lab_bg.wasm"), "again and ".repeat(100)).unwrap();
-        folder
+        bundle
     }
 
     #[test]
     fn names_of_a_module_contain_its_hash() {
-        let folder = sample_bundle();
-        write_worker(&folder, "lab").unwrap();
+        let bundle = sample_bundle();
+        let folder = bundle.path();
+        write_worker(folder, "lab").unwrap();
         let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
         let page = read("index.html");
         let hash = &page["./lab-worker-".len()..][..16];
         assert_eq!(page, format!("./lab-worker-{hash}.js ./lab-{hash}.js ./lab-{hash}_bg.wasm"));
         assert!(read(&format!("lab-worker-{hash}.js")).contains(&format!("./lab-{hash}_bg.wasm")));
         assert!(read(&format!("lab-{hash}_bg.wasm")).starts_with("again"));
-        fs::remove_dir_all(folder).unwrap();
     }
 
     #[test]
     fn style_sheets_are_joined_in_order_without_comments() {
-        let folder = sample_bundle();
+        let bundle = sample_bundle();
+        let folder = bundle.path();
         let link = |name| format!("<link rel=\"stylesheet\" href=\"./{name}.css\"/>\n");
         fs::write(folder.join("index.html"), format!("<head>\n{}{}</head>", link("b"), link("a"))).unwrap();
         fs::write(folder.join("b.css"), "/* First. */b {}").unwrap();
         fs::write(folder.join("a.css"), "a {/* Second. */}").unwrap();
-        join_styles(&folder).unwrap();
+        join_styles(folder).unwrap();
         let page = fs::read_to_string(folder.join("index.html")).unwrap();
         let names: Vec<_> = page.split('"').filter(|part| part.ends_with(".css")).collect();
         assert_eq!((names.len(), folder.join("a.css").exists()), (1, false));
         assert_eq!(fs::read_to_string(folder.join(names[0])).unwrap(), "b {}a {}");
-        fs::remove_dir_all(folder).unwrap();
     }
 
     #[test]
     fn only_compressible_files_get_compressed_copies() {
-        let folder = sample_bundle();
+        let bundle = sample_bundle();
+        let folder = bundle.path();
         fs::write(folder.join("short.txt"), "x").unwrap();
-        compress_all(&folder, RELEASE_QUALITY).unwrap();
+        compress_all(folder, RELEASE_QUALITY).unwrap();
         for ending in COMPRESSED {
             let copy = with_suffix(&folder.join("lab_bg.wasm"), ending);
             assert!(fs::metadata(copy).unwrap().len() < 100);
             assert!(!with_suffix(&folder.join("short.txt"), ending).exists());
         }
-        fs::remove_dir_all(folder).unwrap();
     }
 }

@@ -74,20 +74,20 @@ mod tests {
 
     #[test]
     fn digest_covers_sources_but_not_tests() {
-        let root = std::env::temp_dir().join(format!("rumormill-xtask-{}", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
         let package = root.join("crates/sim");
         let digest_after_writing = |file: &str, text: &str| {
             let path = package.join(file);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
-            digest(&package, &root).unwrap()
+            digest(&package, root).unwrap()
         };
         let before = digest_after_writing("src/lib.rs", "one");
         for test in ["tests/a.rs", "src/a/tests.rs", "src/a_tests.rs", "src/product/a.rs", "README.md"] {
             assert_eq!(digest_after_writing(test, "a test"), before, "{test}");
         }
         assert_ne!(digest_after_writing("src/lib.rs", "two"), before);
-        fs::remove_dir_all(&root).unwrap();
     }
 
     #[test]

@@ -108,7 +108,8 @@ pub struct Opened<M: Medium> {
 /// use rumormill_core::{Generation, Instant, NodeId, Value, Writer};
 /// use rumormill_disk::{Disk, LockedDirectory};
 ///
-/// # let path = std::env::temp_dir().join(format!("rumormill-doctest-{}", std::process::id()));
+/// # let directory = tempfile::tempdir()?;
+/// # let path = directory.path().join("data");
 /// let node = NodeId::new("a")?;
 /// let key = Key::new("colour")?;
 /// // Each start needs a new generation.
@@ -121,8 +122,6 @@ pub struct Opened<M: Medium> {
 ///
 /// let opened = Disk::open(LockedDirectory::take(&path)?, "cluster", writer(2), Limits::default())?;
 /// assert_eq!(opened.store.register(&key), Some(&Value::text("blue")?));
-/// # drop(opened);
-/// # std::fs::remove_dir_all(path)?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]

@@ -133,12 +133,12 @@ mod tests {
 
     #[test]
     fn inherited_descriptor_does_not_keep_the_directory_locked() {
-        let path = std::env::temp_dir().join(format!("rumormill-inherited-lock-{}", std::process::id()));
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("data");
         let folder = LockedDirectory::take(&path).expect("a new directory");
         let _inherited = folder.lock.try_clone().expect("a free descriptor");
         drop(folder);
         LockedDirectory::take(&path).expect("the lock is released");
-        fs::remove_dir_all(&path).expect("the directory exists");
     }
 
     /// A file system that does not support locks must be usable, and any other lock failure must produce an

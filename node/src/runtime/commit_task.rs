@@ -278,12 +278,13 @@ mod tests {
     use rumormill_agent::request::{ConfirmedWrite, WriteKey};
     use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
     use std::collections::BTreeSet;
-    use std::path::PathBuf;
+    use tempfile::TempDir;
 
     /// Starts a node that never commits because of the interval, and returns it with its data directory.
-    async fn start(name: &str, pending_changes_max: usize, is_durable: bool) -> (NodeHandle, PathBuf) {
-        let directory = std::env::temp_dir().join(format!("rumormill-{name}-{}", std::process::id()));
-        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).durable(is_durable);
+    async fn start(pending_changes_max: usize, is_durable: bool) -> (NodeHandle, TempDir) {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let mut builder =
+            Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).durable(is_durable);
         builder.commit_schedule =
             CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max };
         (builder.start().await.expect("start"), directory)
@@ -291,9 +292,9 @@ mod tests {
 
     #[tokio::test]
     async fn purge_is_on_disk_when_it_returns() {
-        let (node, directory) = start("purge", CHANGES_MAX, false).await;
+        let (node, directory) = start(CHANGES_MAX, false).await;
         let contains = |file: &str, text: &str| {
-            let bytes = std::fs::read(directory.join(file)).expect("read the file");
+            let bytes = std::fs::read(directory.path().join(file)).expect("read the file");
             String::from_utf8_lossy(&bytes).contains(text)
         };
         node.set("password", "hunter2").await.expect("set");
@@ -303,12 +304,11 @@ mod tests {
         assert!(contains("state.redb", "rumormill:purged:"));
         assert!(!contains("history.log", "hunter2"));
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[tokio::test]
     async fn durable_write_needs_only_the_commit_that_follows_it() {
-        let (node, directory) = start("batch", CHANGES_MAX, false).await;
+        let (node, _directory) = start(CHANGES_MAX, false).await;
         let disk = node.disk().expect("a data directory");
         let change = ValidatedChange::Increment(1);
         let write = WriteKey { key: "k".to_owned(), change, condition: Condition::Always };
@@ -324,7 +324,6 @@ mod tests {
         disk.flush_batch(disk.next_batch()).await.expect("flush");
         assert_eq!(disk.view().commits, 2);
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     async fn unsaved_count(node: &NodeHandle) -> usize {
@@ -333,7 +332,7 @@ mod tests {
 
     #[tokio::test]
     async fn writes_are_saved_by_default_and_share_commits() {
-        let (node, directory) = start("default", CHANGES_MAX, true).await;
+        let (node, _directory) = start(CHANGES_MAX, true).await;
         let disk = node.disk().expect("a data directory");
         node.set("k", 1).await.expect("set");
         assert_eq!(disk.view().commits, 1);
@@ -349,12 +348,11 @@ mod tests {
         shared.update(|numbers| numbers.insert(1)).await.expect("update");
         assert_eq!(unsaved_count(&node).await, 0);
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[tokio::test]
     async fn failing_disk_rejects_a_write_before_applying_it_but_accepts_a_delete() {
-        let (node, directory) = start("failing", CHANGES_MAX, true).await;
+        let (node, _directory) = start(CHANGES_MAX, true).await;
         node.increment("count", 1).await.expect("increment");
         node.call_agent(|agent, now| agent.set_disk_fault(Some("full"), now)).await.expect("the node runs");
         let rejected = node.increment("count", 1).await;
@@ -371,13 +369,12 @@ mod tests {
             .expect("an opt-out");
         assert_eq!(node.delete("count").await, Ok(true));
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[test]
     fn durable_write_can_be_awaited_outside_a_runtime() {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        let (node, directory) = runtime.block_on(start("outside", CHANGES_MAX, true));
+        let (node, _directory) = runtime.block_on(start(CHANGES_MAX, true));
         let mut write = pin!(node.set("k", 1));
         let result = loop {
             match write.as_mut().now_or_never() {
@@ -387,7 +384,6 @@ mod tests {
         };
         result.expect("set");
         runtime.block_on(node.shutdown());
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[test]
@@ -395,9 +391,10 @@ mod tests {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         runtime.enable_all().max_blocking_threads(1);
         runtime.build().expect("a runtime").block_on(async {
-            let directory = std::env::temp_dir().join(format!("rumormill-idle-{}", std::process::id()));
+            let directory = tempfile::tempdir().expect("a temporary directory");
             // The history would save a checkpoint each second.
-            let builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).history_bytes_max(0);
+            let builder =
+                Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).history_bytes_max(0);
             let node = builder.start().await.expect("start");
             node.set("k", 1).await.expect("set");
             node.flush().await.expect("flush");
@@ -409,14 +406,13 @@ mod tests {
             flushed.expect("the commit does not wait for the only thread").expect("flush");
             drop(release);
             node.shutdown().await;
-            std::fs::remove_dir_all(&directory).expect("remove the data directory");
         });
     }
 
     #[tokio::test]
     async fn change_is_committed_a_whole_interval_later() {
-        let directory = std::env::temp_dir().join(format!("rumormill-interval-{}", std::process::id()));
-        let builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).durable(false);
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let builder = Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).durable(false);
         let node = builder.start().await.expect("start");
         let disk = node.disk().expect("a data directory");
         // A loaded machine can run a commit that was due before the change, so only one of the attempts must be late enough.
@@ -437,12 +433,11 @@ mod tests {
         }
         assert!(longest_delay >= COMMIT_INTERVAL, "{longest_delay:?}");
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 
     #[tokio::test]
     async fn burst_of_changes_triggers_a_commit() {
-        let (node, directory) = start("burst", 10, false).await;
+        let (node, _directory) = start(10, false).await;
         let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {
             for at in 0..10 {
@@ -457,6 +452,5 @@ mod tests {
             timeout(Duration::from_secs(30), committed).await.expect("the tenth change triggers a commit");
         }
         node.shutdown().await;
-        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 }

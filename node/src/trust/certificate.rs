@@ -268,7 +268,8 @@ mod tests {
 
     #[test]
     fn invalid_certificate_file_is_reported_once() {
-        let path = std::env::temp_dir().join(format!("rumormill-certificate-{}", std::process::id()));
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("certificate");
         let write = |text: &str| std::fs::write(&path, text).expect("a file for the test");
         write("good");
         let files = CertificateFiles::new(&path, &path);

@@ -207,26 +207,10 @@ fn other_users_access(file: &File) -> io::Result<OtherUsersAccess> {
 mod tests {
     use super::*;
 
-    /// A temporary directory that is removed on drop.
-    struct TempDir(PathBuf);
-
-    impl TempDir {
-        fn new(name: &str) -> Self {
-            Self(std::env::temp_dir().join(format!("rumormill-key-{name}-{}", std::process::id())))
-        }
-    }
-
-    impl Drop for TempDir {
-        fn drop(&mut self) {
-            // A leftover temporary directory is harmless.
-            let _ = fs::remove_dir_all(&self.0);
-        }
-    }
-
     #[test]
     fn key_file_is_created_once_and_can_be_extended() {
-        let folder = TempDir::new("made");
-        let path = folder.0.join("deep").join("key");
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let path = folder.path().join("deep").join("key");
         let first = read_or_create(&path).expect("the file is created");
         assert_eq!(read_or_create(&path).expect("it exists"), first);
         assert!(matches!(create(&path), Err(KeyFileError::Exists(_))));
@@ -235,7 +219,7 @@ mod tests {
         assert_eq!((both.iter().count(), both.iter().next()), (2, first.iter().next()));
         let names = fs::read_dir(path.parent().expect("a folder")).expect("it exists").count();
         assert_eq!(names, 1, "no temporary file remains");
-        let missing = read(&folder.0.join("none")).expect_err("not there").to_string();
+        let missing = read(&folder.path().join("none")).expect_err("not there").to_string();
         assert!(missing.contains("rumormill keygen"), "{missing}");
     }
 
@@ -243,8 +227,8 @@ mod tests {
     #[cfg(unix)]
     fn key_file_permissions_are_preserved_and_checked() {
         use std::os::unix::fs::PermissionsExt;
-        let folder = TempDir::new("modes");
-        let path = folder.0.join("key");
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let path = folder.path().join("key");
         create(&path).expect("the file is created");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("the test owns the file");
         add(&path).expect("a key is added");

@@ -2,24 +2,25 @@ use crate::support::{Response, node, request};
 use rumormill_node::{NodeHandle, StartError};
 use std::fs;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU32, Ordering};
+use tempfile::TempDir;
 
 const SCRIPT: &str = "app-0123456789abcdef.js";
 
 /// A temporary dashboard directory that is removed on drop. The compressed variants contain only the name of
 /// their coding.
-struct Folder(PathBuf);
+struct Folder {
+    path: PathBuf,
+    _parent: TempDir,
+}
 
 impl Folder {
     fn new() -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let outer = std::env::temp_dir().join(format!("rumormill-page-{}-{number}", std::process::id()));
-        let folder = Self(outer.join("dist"));
+        let parent = TempDir::new().expect("a temporary directory");
+        let path = parent.path().join("dist");
         for inner in ["parts", "worker-edcba9876543210"] {
-            fs::create_dir_all(folder.0.join(inner)).expect("a directory for the test");
+            fs::create_dir_all(path.join(inner)).expect("a directory for the test");
         }
-        fs::write(outer.join("secret.txt"), "not of the page").expect("a file for the test");
+        fs::write(parent.path().join("secret.txt"), "not of the page").expect("a file for the test");
         for (name, text) in [
             ("index.html", "<!doctype html><html><HEAD><title>A page</title></head></html>"),
             ("index.html.br", "without the mark"),
@@ -31,16 +32,9 @@ impl Folder {
             ("parts/icon.svg.gz", "gzip"),
             (".hidden", "hidden"),
         ] {
-            fs::write(folder.0.join(name), text).expect("a file for the test");
+            fs::write(path.join(name), text).expect("a file for the test");
         }
-        folder
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        // A leftover temporary directory is harmless.
-        let _ = fs::remove_dir_all(self.0.parent().expect("it has a parent"));
+        Self { path, _parent: parent }
     }
 }
 
@@ -51,7 +45,7 @@ async fn get(node: &NodeHandle, path: &str, name: &'static str, value: &str) -> 
 #[tokio::test]
 async fn index_names_the_node_and_is_read_per_request() {
     let folder = Folder::new();
-    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.path).start().await.expect("start");
     let page = get(&node, "/", "accept-encoding", "br").await;
     let expected =
         "<!doctype html><html><HEAD><meta name=\"rumormill-node\" content=\"web\"><title>A page</title>";
@@ -61,7 +55,7 @@ async fn index_names_the_node_and_is_read_per_request() {
     assert!(!page.headers.contains_key("content-encoding"));
     assert_eq!(request(&node, "GET", "/index.html", &[], "").await.headers["etag"], page.headers["etag"]);
 
-    fs::write(folder.0.join("index.html"), "<head></head>rebuilt").expect("the file can be written");
+    fs::write(folder.path.join("index.html"), "<head></head>rebuilt").expect("the file can be written");
     let again = get(&node, "/", "if-none-match", &page.headers["etag"]).await;
     assert_eq!((again.status, again.body.ends_with("rebuilt")), (200, true));
 }
@@ -69,7 +63,7 @@ async fn index_names_the_node_and_is_read_per_request() {
 #[tokio::test]
 async fn content_coding_follows_accept_encoding() {
     let folder = Folder::new();
-    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.path).start().await.expect("start");
     let script = format!("/{SCRIPT}");
     let mut tags = Vec::new();
     for (accepted, coding) in [
@@ -116,7 +110,7 @@ async fn content_coding_follows_accept_encoding() {
 #[tokio::test]
 async fn matching_etag_returns_not_modified() {
     let folder = Folder::new();
-    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.path).start().await.expect("start");
     let script = format!("/{SCRIPT}");
     let tag = get(&node, &script, "accept-encoding", "br").await.headers["etag"].clone();
     for (known, status) in [
@@ -144,11 +138,12 @@ async fn paths_outside_the_dashboard_are_not_served() {
     let folder = Folder::new();
     #[cfg(unix)]
     {
-        std::os::unix::fs::symlink("../secret.txt", folder.0.join("link.txt")).expect("a link for the test");
-        std::os::unix::fs::symlink("parts/icon.svg", folder.0.join("inner.svg"))
+        std::os::unix::fs::symlink("../secret.txt", folder.path.join("link.txt"))
+            .expect("a link for the test");
+        std::os::unix::fs::symlink("parts/icon.svg", folder.path.join("inner.svg"))
             .expect("a link for the test");
     }
-    let node = node("web").dashboard_dir(&folder.0).start().await.expect("start");
+    let node = node("web").dashboard_dir(&folder.path).start().await.expect("start");
     #[cfg(unix)]
     assert_eq!(request(&node, "GET", "/inner.svg", &[], "").await.body, "<svg/>", "a link within the folder");
     for path in [
@@ -181,7 +176,7 @@ async fn paths_outside_the_dashboard_are_not_served() {
 #[tokio::test]
 async fn missing_dashboard_is_reported_with_instructions() {
     let folder = Folder::new();
-    let parts = folder.0.join("parts");
+    let parts = folder.path.join("parts");
     let refused =
         node("web").dashboard_dir(&parts).start().await.expect_err("the directory has no index.html");
     assert!(matches!(&refused, StartError::Page(named) if *named == parts), "{refused}");

@@ -61,32 +61,31 @@ fn port_taken(line: &str) -> bool {
 #[cfg(all(test, unix))]
 mod tests {
     use super::start;
+    use std::fs;
     use std::os::unix::fs::PermissionsExt;
-    use std::path::PathBuf;
     use std::sync::{Mutex, MutexGuard, PoisonError};
     use std::time::Duration;
-    use std::{env, fs, process};
+    use tempfile::TempDir;
 
     /// Serialises the tests. A file cannot be executed while it is open for writing, and a process that
     /// another test forks at that moment would inherit the open descriptor.
     static TURN: Mutex<()> = Mutex::new(());
 
     /// A script that imitates a driver. It is deleted on drop.
-    struct Script(PathBuf, #[expect(dead_code, reason = "kept for its drop guard")] MutexGuard<'static, ()>);
+    struct Script(TempDir, #[expect(dead_code, reason = "kept for its drop guard")] MutexGuard<'static, ()>);
 
     impl Script {
         /// Creates a script that fails with the message `words` until its start number `starts`.
-        fn new(name: &str, words: &str, starts: u32) -> Self {
+        fn new(words: &str, starts: u32) -> Self {
             // Some of these tests panic on purpose, which poisons the lock.
             let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-            let folder = env::temp_dir().join(format!("rumormill-driver-{}-{name}", process::id()));
-            fs::create_dir_all(&folder).expect("failed to create the test directory");
+            let folder = TempDir::new().expect("failed to create the test directory");
             let script = format!(
                 "#!/bin/sh\ncd \"$(dirname \"$0\")\"\necho . >> starts\n\
                  [ $(wc -l < starts) -lt {starts} ] && {{ echo '{words}' >&2; exit 1; }}\n\
                  echo 'ChromeDriver was started successfully on port 4123.'\nexec sleep 60\n"
             );
-            let file = folder.join("driver");
+            let file = folder.path().join("driver");
             fs::write(&file, script).expect("failed to write the script");
             fs::set_permissions(&file, fs::Permissions::from_mode(0o755))
                 .expect("failed to make the script executable");
@@ -94,37 +93,34 @@ mod tests {
         }
 
         fn start_count(&self) -> usize {
-            fs::read_to_string(self.0.join("starts")).expect("the script never started").lines().count()
-        }
-    }
-
-    impl Drop for Script {
-        fn drop(&mut self) {
-            let _ = fs::remove_dir_all(&self.0);
+            fs::read_to_string(self.0.path().join("starts"))
+                .expect("the script never started")
+                .lines()
+                .count()
         }
     }
 
     const TAKEN: &str = "[1.2][SEVERE]: bind() failed: Address already in use (98)";
 
     async fn port(script: &Script) -> u16 {
-        start(&script.0.join("driver"), Duration::from_secs(20)).await.1
+        start(&script.0.path().join("driver"), Duration::from_secs(20)).await.1
     }
 
     #[tokio::test]
     async fn driver_is_restarted_after_port_conflict() {
-        let script = Script::new("taken", TAKEN, 3);
+        let script = Script::new(TAKEN, 3);
         assert_eq!((port(&script).await, script.start_count()), (4123, 3));
     }
 
     #[tokio::test]
     #[should_panic(expected = "5 drivers in a row")]
     async fn restarts_are_limited() {
-        port(&Script::new("always", TAKEN, 99)).await;
+        port(&Script::new(TAKEN, 99)).await;
     }
 
     #[tokio::test]
     #[should_panic(expected = "out of memory")]
     async fn other_failures_are_not_retried() {
-        port(&Script::new("other", "out of memory", 2)).await;
+        port(&Script::new("out of memory", 2)).await;
     }
 }

@@ -6,17 +6,17 @@
 use crate::settings;
 use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivatePkcs8KeyDer};
 use std::{
-    env, fs,
+    fs,
     io::{BufRead, BufReader, Read, Write},
     net::{SocketAddr, TcpListener, TcpStream},
     path::{Component, Path, PathBuf},
-    process,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     thread::{self, JoinHandle},
 };
+use tempfile::TempDir;
 
 /// Serves a directory on loopback until it is dropped.
 #[derive(Debug)]
@@ -95,21 +95,17 @@ impl FileServer {
     }
 }
 
-/// Creates a temporary directory whose name contains `what`.
+/// Creates a temporary directory, which is removed on drop.
 ///
 /// # Panics
 /// Panics if it cannot be created.
-pub fn temp_dir(what: &str) -> PathBuf {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let number = COUNT.fetch_add(1, Ordering::Relaxed);
-    let folder = env::temp_dir().join(format!("rumormill-e2e-{what}-{}-{number}", process::id()));
-    fs::create_dir_all(&folder).expect("failed to create a temporary directory");
-    folder
+pub fn temp_dir() -> TempDir {
+    TempDir::with_prefix("rumormill-e2e-").expect("failed to create a temporary directory")
 }
 
 /// A copy of the bundle that a test may modify. It is deleted on drop.
 #[derive(Debug)]
-pub struct BundleCopy(PathBuf);
+pub struct BundleCopy(TempDir);
 
 impl BundleCopy {
     /// Copies the bundle.
@@ -117,14 +113,14 @@ impl BundleCopy {
     /// # Panics
     /// Panics if the copy fails.
     pub fn new() -> Self {
-        let folder = temp_dir("bundle");
-        copy(&settings::dist(), &folder).expect("failed to copy the bundle");
+        let folder = temp_dir();
+        copy(&settings::dist(), folder.path()).expect("failed to copy the bundle");
         Self(folder)
     }
 
     /// Returns the directory of the copy.
     pub fn folder(&self) -> &Path {
-        &self.0
+        self.0.path()
     }
 
     /// Returns the path of the file whose name starts with `begin` and ends with `end`.
@@ -135,7 +131,7 @@ impl BundleCopy {
         let entries = fs::read_dir(&self.0).expect("failed to list the bundle").filter_map(Result::ok);
         let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
         let name = names.find(|name| name.starts_with(begin) && name.ends_with(end));
-        self.0.join(name.unwrap_or_else(|| panic!("the bundle has no {begin}…{end}")))
+        self.folder().join(name.unwrap_or_else(|| panic!("the bundle has no {begin}…{end}")))
     }
 }
 
@@ -153,12 +149,6 @@ fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
 impl Default for BundleCopy {
     fn default() -> Self {
         Self::new()
-    }
-}
-
-impl Drop for BundleCopy {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

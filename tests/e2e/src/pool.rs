@@ -9,13 +9,13 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use rumormill_testkit::Guard;
 use serde_json::{Value, json};
 use std::{
-    fs,
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream as BlockingStream,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
     time::Duration,
 };
+use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 
@@ -82,7 +82,7 @@ pub(crate) struct Instance {
     first_window: String,
     /// The browser's DevTools address.
     address: String,
-    profile: PathBuf,
+    _profile: TempDir,
 }
 
 /// An isolated browser context with its own pages and storage. Dropping it disposes of the context.
@@ -98,10 +98,10 @@ type Socket = WebSocketStream<TcpStream>;
 impl Instance {
     async fn start() -> Self {
         let (driver, port) = driver::start(&settings::driver(), START_LIMIT).await;
-        let profile = temp_dir("profile");
+        let profile = temp_dir();
         let mut builder = ClientBuilder::new(HttpConnector::new());
         let url = format!("http://127.0.0.1:{port}");
-        let client = builder.capabilities(capabilities(&profile)).connect(&url);
+        let client = builder.capabilities(capabilities(profile.path())).connect(&url);
         let client = tokio::time::timeout(START_LIMIT, client)
             .await
             .expect("the browser did not start in time")
@@ -114,7 +114,7 @@ impl Instance {
         let address = options.and_then(|options| options["debuggerAddress"].as_str());
         let address = address.expect("the driver reports the DevTools address").to_owned();
         client.persist().await.expect("the session outlives its client");
-        Self { _driver: driver, port, session, first_window, address, profile }
+        Self { _driver: driver, port, session, first_window, address, _profile: profile }
     }
 
     /// Returns a client for an empty page in a new context.
@@ -196,7 +196,6 @@ impl Drop for Instance {
     fn drop(&mut self) {
         // Ending the session closes the browser. Killing the driver would not.
         let _ = self.request_blocking("DELETE", "", &Value::Null);
-        let _ = fs::remove_dir_all(&self.profile);
     }
 }
 

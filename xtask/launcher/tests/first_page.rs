@@ -12,11 +12,12 @@ use std::{
         fd::OwnedFd,
         unix::{fs::symlink, process::CommandExt},
     },
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, ExitStatus},
     thread,
     time::{Duration, Instant},
 };
+use tempfile::TempDir;
 
 const LAUNCHER: &str = env!("CARGO_BIN_EXE_xtask-launcher");
 
@@ -24,48 +25,48 @@ const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// A run of `cargo xtask` in a directory of its own. Its processes are killed on drop.
 struct Run {
-    directory: PathBuf,
+    directory: TempDir,
     launcher: Child,
 }
 
 impl Run {
     /// Starts a command whose output goes to a terminal, as a user's does.
-    fn start(name: &str, arguments: &str) -> Self {
-        let directory = create_directory(name);
+    fn start(arguments: &str) -> Self {
+        let directory = create_directory();
         let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&terminal).unwrap();
         unlockpt(&terminal).unwrap();
         let device = ptsname(&terminal, Vec::new()).unwrap().into_string().unwrap();
         let output = File::options().write(true).open(device).unwrap();
-        let mut log = File::create(directory.join("output")).unwrap();
+        let mut log = File::create(directory.path().join("output")).unwrap();
         thread::spawn(move || io::copy(&mut File::from(terminal), &mut log));
         Self::spawn(Command::new(LAUNCHER), directory, arguments, output)
     }
 
     /// Starts a command whose output goes to a file, and for which a build is slow after `delay_s`.
-    fn start_without_terminal(name: &str, arguments: &str, delay_s: u32) -> Self {
-        let directory = create_directory(name);
-        let output = File::create(directory.join("output")).unwrap();
+    fn start_without_terminal(arguments: &str, delay_s: u32) -> Self {
+        let directory = create_directory();
+        let output = File::create(directory.path().join("output")).unwrap();
         let mut command = Command::new(LAUNCHER);
         command.env("XTASK_FIRST_PAGE_DELAY_S", delay_s.to_string());
         Self::spawn(command, directory, arguments, output)
     }
 
-    fn spawn(mut command: Command, directory: PathBuf, arguments: &str, output: File) -> Self {
+    fn spawn(mut command: Command, directory: TempDir, arguments: &str, output: File) -> Self {
         command.args(arguments.split(' ')).current_dir(&directory).process_group(0);
-        command.env("CARGO", directory.join("cargo"));
-        command.env("PATH", format!("{}:{}", directory.display(), env::var("PATH").unwrap()));
+        command.env("CARGO", directory.path().join("cargo"));
+        command.env("PATH", format!("{}:{}", directory.path().display(), env::var("PATH").unwrap()));
         command.stderr(output.try_clone().unwrap()).stdout(output);
         Self { launcher: command.spawn().unwrap(), directory }
     }
 
     /// Lets a command of `xtask` exit with this status.
     fn end(&self, command: &str, status: u8) {
-        fs::write(self.directory.join(format!("{command}.status")), status.to_string()).unwrap();
+        fs::write(self.directory.path().join(format!("{command}.status")), status.to_string()).unwrap();
     }
 
     fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.directory.join(file)).unwrap_or_default()
+        fs::read_to_string(self.directory.path().join(file)).unwrap_or_default()
     }
 
     fn wait_for_text(&self, file: &str, text: &str) {
@@ -92,16 +93,14 @@ impl Drop for Run {
         // This fails if all processes have exited.
         let _ = kill_process_group(Pid::from_child(&self.launcher), Signal::KILL);
         let _ = self.launcher.wait();
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 
-fn create_directory(name: &str) -> PathBuf {
-    let directory = env::temp_dir().join(format!("rumormill-launcher-{}-{name}", std::process::id()));
-    fs::create_dir_all(&directory).unwrap();
+fn create_directory() -> TempDir {
+    let directory = TempDir::new().unwrap();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/imitation.sh");
     for program in ["cargo", "xdg-open", "open"] {
-        symlink(&script, directory.join(program)).unwrap();
+        symlink(&script, directory.path().join(program)).unwrap();
     }
     directory
 }
@@ -131,7 +130,7 @@ fn wait_until_closed(address: &str) {
 
 #[test]
 fn page_is_served_from_a_slow_build_until_the_demo_ends() {
-    let mut run = Run::start("served", "demo --nodes 3");
+    let mut run = Run::start("demo --nodes 3");
     let address = run.page_address();
     assert!(address.starts_with("127.0.0.1:"), "{address}");
     assert!(run.read("output").contains("Real nodes are being built"));
@@ -152,7 +151,7 @@ fn page_is_served_from_a_slow_build_until_the_demo_ends() {
 
 #[test]
 fn server_has_only_the_files_of_the_dashboard() {
-    let run = Run::start("files", "demo");
+    let run = Run::start("demo");
     let address = run.page_address();
     let _idle_connection = TcpStream::connect(&address).unwrap();
     for (name, _) in rumormill_page::FILES {
@@ -173,7 +172,7 @@ fn server_has_only_the_files_of_the_dashboard() {
 
 #[test]
 fn failed_build_ends_the_command_and_the_server() {
-    let mut run = Run::start("failed", "demo");
+    let mut run = Run::start("demo");
     let address = run.page_address();
     run.end("build-demo", 101);
     assert_eq!(run.wait().code(), Some(101));
@@ -184,7 +183,7 @@ fn failed_build_ends_the_command_and_the_server() {
 
 #[test]
 fn server_ends_if_only_the_command_is_killed() {
-    let mut run = Run::start("killed", "demo");
+    let mut run = Run::start("demo");
     let address = run.page_address();
     run.launcher.kill().unwrap();
     wait_until_closed(&address);
@@ -192,8 +191,7 @@ fn server_ends_if_only_the_command_is_killed() {
 
 #[test]
 fn no_browser_opens_with_no_open_or_without_a_terminal() {
-    for mut run in [Run::start("no-open", "demo --no-open"), Run::start_without_terminal("script", "demo", 0)]
-    {
+    for mut run in [Run::start("demo --no-open"), Run::start_without_terminal("demo", 0)] {
         assert!(request(&run.page_address(), "GET /").starts_with("HTTP/1.1 200"));
         run.end("build-demo", 0);
         run.end("demo", 0);
@@ -208,7 +206,7 @@ fn closed_output_does_not_stop_the_command() {
     drop(reader);
     let mut command = Command::new(LAUNCHER);
     command.env("XTASK_FIRST_PAGE_DELAY_S", "0");
-    let mut run = Run::spawn(command, create_directory("closed"), "demo", OwnedFd::from(writer).into());
+    let mut run = Run::spawn(command, create_directory(), "demo", OwnedFd::from(writer).into());
     run.wait_for_text("commands", "build-demo\n");
     run.end("build-demo", 0);
     run.end("demo", 0);
@@ -217,7 +215,7 @@ fn closed_output_does_not_stop_the_command() {
 
 #[test]
 fn fast_build_starts_the_demo_immediately_and_shows_no_page() {
-    let mut run = Run::start_without_terminal("fast", "demo", 3_600);
+    let mut run = Run::start_without_terminal("demo", 3_600);
     run.end("build-demo", 0);
     run.end("demo", 0);
     assert!(run.wait().success());
@@ -238,7 +236,7 @@ fn help_and_manual_demo_show_no_page() {
 
 #[test]
 fn other_commands_are_passed_on_with_their_exit_status() {
-    let mut run = Run::start("other", "test demo");
+    let mut run = Run::start("test demo");
     run.end("test", 2);
     assert_eq!(run.wait().code(), Some(2));
     assert_eq!(run.read("commands"), "test demo\n");

@@ -6,13 +6,14 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use tempfile::NamedTempFile;
 
-/// A temporary file that is removed on drop.
-struct File(std::path::PathBuf);
+/// A temporary YAML file.
+struct File(NamedTempFile);
 
 impl File {
-    fn new(name: &str, text: &str) -> Self {
-        let file = Self(std::env::temp_dir().join(format!("rumormill-{}-{name}", std::process::id())));
+    fn new(text: &str) -> Self {
+        let file = Self(NamedTempFile::with_suffix(".yaml").expect("a temporary file"));
         file.write(text);
         file
     }
@@ -22,20 +23,13 @@ impl File {
     }
 
     fn path(&self) -> &str {
-        self.0.to_str().expect("a path in UTF-8")
-    }
-}
-
-impl Drop for File {
-    fn drop(&mut self) {
-        // A leftover temporary file is harmless.
-        let _ = std::fs::remove_file(&self.0);
+        self.0.path().to_str().expect("a path in UTF-8")
     }
 }
 
 #[test]
 fn print_config_shows_values_and_origins() {
-    let file = File::new("printed.yaml", "fanout: 3\narity: 3\n");
+    let file = File::new("fanout: 3\narity: 3\n");
     let mut command =
         rumormill(&["run", "--config", file.path(), "--arity", "4", "--print-config", "--json"]);
     let printed = command.env("RUMORMILL_NAME", "from-environment").output().expect("run the binary");
@@ -76,7 +70,7 @@ fn print_config_shows_values_and_origins() {
 #[test]
 #[cfg(unix)]
 fn sighup_reloads_the_configuration() {
-    let file = File::new("reloaded.yaml", "fanout: 2\n");
+    let file = File::new("fanout: 2\n");
     let node = Process::start("reloaded", "127.0.0.1:0", &["--config", file.path()]);
     let fanout = || node.request(&["status"])["tuning"]["fanout"].as_u64();
     assert_eq!(fanout(), Some(2));

@@ -303,7 +303,8 @@ fn example_configuration_uses_existing_settings() {
     // If a setting occurs twice, the later example wins.
     let settings: BTreeMap<_, _> = shown.filter_map(|line| line.split_once(": ")).collect();
     assert!(settings.len() > 4, "{settings:?}");
-    let path = std::env::temp_dir().join(format!("rumormill-{}-shown.yaml", std::process::id()));
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = directory.path().join("node-shown.yaml");
     let lines = settings.iter().map(|(key, value)| format!("{key}: {value}\n"));
     std::fs::write(&path, lines.collect::<String>()).expect("a file for the test");
     let printed = succeeds(&["run", "--print-config", "--config", path.to_str().expect("UTF-8")]);
@@ -312,5 +313,4 @@ fn example_configuration_uses_existing_settings() {
             printed.lines().find(|line| line.starts_with(&format!("{key}: "))).expect("each is printed");
         assert!(line.ends_with("-shown.yaml"), "{line}");
     }
-    std::fs::remove_file(path).expect("the file exists");
 }

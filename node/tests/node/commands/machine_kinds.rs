@@ -204,7 +204,8 @@ impl Setup {
     fn boot_offline(&self) -> (Process, String) {
         self.proxy.is_cut.store(true, Ordering::Relaxed);
         // The path of a socket is limited to about 100 bytes.
-        let path = std::env::temp_dir().join(format!("rumormill-boot-{}", self.hub.node.running.id()));
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("notify");
         let socket = UnixDatagram::bind(&path).expect("an unused path");
         socket.set_read_timeout(Some(LIMIT)).expect("a valid timeout");
         let mut command = rumormill(&[]);
@@ -216,7 +217,6 @@ impl Setup {
             let length = socket.recv(&mut buffer).expect("the start finishes");
             notifications += &String::from_utf8_lossy(&buffer[..length]);
         }
-        std::fs::remove_file(path).expect("the path exists");
         let is_ready = probe(&machine, "/readyz").starts_with("HTTP/1.1 200");
         assert_eq!(notifications.contains("STATUS=not ready: "), !is_ready, "{notifications}");
         (machine, if is_ready { "ready" } else { "not ready" }.to_owned())

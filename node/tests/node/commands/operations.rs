@@ -476,7 +476,8 @@ fn report_covers_all_nodes_and_omits_secrets() {
 #[test]
 #[cfg(unix)]
 fn node_notifies_systemd_of_readiness_and_shutdown() {
-    let path = std::env::temp_dir().join(format!("rumormill-notify-{}", std::process::id()));
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = directory.path().join("notify");
     let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("create test fixture");
     socket.set_read_timeout(Some(Duration::from_secs(30))).expect("set read timeout");
     let mut command = rumormill(&[]);
@@ -490,7 +491,6 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
     assert!(notification().contains("READY=1"));
     terminate(&node.running.0);
     assert!(notification().contains("STOPPING=1"));
-    std::fs::remove_file(path).expect("path exists");
 }
 
 /// See lukaszlach/docker-tc PR 4. A script waits for the first change with `| head -1`.

@@ -42,11 +42,12 @@ async fn start_page_announces_real_nodes_only_while_they_are_built() {
 
 #[tokio::test]
 async fn exported_dashboard_runs_the_demo_and_the_article_and_is_never_overwritten() {
-    let directory = temp_dir("export");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let export = || {
         settings::node_binary()
             .args(["dashboard", "--export"])
-            .arg(&directory)
+            .arg(directory)
             .output()
             .expect("the binary runs")
     };
@@ -55,14 +56,13 @@ async fn exported_dashboard_runs_the_demo_and_the_article_and_is_never_overwritt
     assert_eq!(refusal.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&refusal.stderr).contains("not empty"), "{refusal:?}");
 
-    let server = FileServer::start(&directory, "/some/folder/");
+    let server = FileServer::start(directory, "/some/folder/");
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
     browser.click("[data-testid=start-demo]").await;
     browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
     browser.click("[data-testid=place-learn]").await;
     wait_for_result(&browser, "random", "8 of 8").await;
-    fs::remove_dir_all(directory).expect("failed to remove the export");
 }
 
 #[tokio::test]

@@ -55,10 +55,11 @@ fn each(got: bool) -> Value {
 }
 
 fn foreign_page() -> FileServer {
-    let folder = temp_dir("foreign");
+    let temporary = temp_dir();
+    let folder = temporary.path();
     fs::write(folder.join("index.html"), "<!doctype html><title>Elsewhere</title><body>")
         .expect("failed to write the page");
-    FileServer::start(&folder, "/")
+    FileServer::start(folder, "/")
 }
 
 #[tokio::test]

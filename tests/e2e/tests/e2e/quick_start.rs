@@ -3,6 +3,7 @@
 use rumormill_e2e::{Browser, FileServer, Guard, Server, free_address, shell, temp_dir, until};
 use serde_json::json;
 use std::{fs, path::PathBuf, process::Command, time::Duration};
+use tempfile::TempDir;
 
 const PAGE: &str = include_str!("../../../../docs/reference/clients.md");
 
@@ -22,16 +23,16 @@ fn example(language: &str) -> &'static str {
 
 /// A node with a cluster key, on which the page's shell commands have run.
 struct Setup {
-    directory: PathBuf,
+    directory: TempDir,
     address: String,
     node: Option<Server>,
     token: String,
 }
 
 impl Setup {
-    async fn start(name: &str) -> Self {
+    async fn start() -> Self {
         let mut setup =
-            Self { directory: temp_dir(name), address: free_address(), node: None, token: String::new() };
+            Self { directory: temp_dir(), address: free_address(), node: None, token: String::new() };
         setup.run("rumormill keygen");
         setup.restart_node().await;
         setup.token = setup.run(&format!("{{ {} }} >/dev/null; printenv APP_TOKEN", example("sh")));
@@ -44,7 +45,7 @@ impl Setup {
     }
 
     fn key_file(&self) -> String {
-        self.directory.join("key").display().to_string()
+        self.directory.path().join("key").display().to_string()
     }
 
     fn run(&self, script: &str) -> String {
@@ -56,25 +57,19 @@ impl Setup {
     fn save_example(&self, code: &str, file: &str) -> PathBuf {
         let code = code.replace("127.0.0.1:7700", &self.address);
         let code = code.replace("\"TOKEN\"", &format!("\"{}\"", self.token));
-        let path = self.directory.join(file);
+        let path = self.directory.path().join(file);
         fs::write(&path, code).expect("failed to write the example");
         path
     }
 
     fn serve_page(&self, page: &str) -> FileServer {
         self.save_example(page, "index.html");
-        FileServer::start(&self.directory, "/")
-    }
-}
-
-impl Drop for Setup {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.directory);
+        FileServer::start(self.directory.path(), "/")
     }
 }
 
 async fn check_program(interpreter: &str, language: &str, file: &str) {
-    let setup = Setup::start(language).await;
+    let setup = Setup::start().await;
     setup.run(
         "rumormill service add shop --id failing --port 1 --health down; rumormill service add db --port 2",
     );
@@ -116,7 +111,7 @@ async fn browser_example_also_works_with_heartbeats() {
 }
 
 async fn check_page(name: &str, page: &str) {
-    let mut setup = Setup::start(name).await;
+    let mut setup = Setup::start().await;
     let server = setup.serve_page(page);
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
@@ -136,7 +131,7 @@ async fn check_page(name: &str, page: &str) {
 #[tokio::test]
 async fn write_from_one_of_twenty_watching_tabs_reaches_all() {
     const TABS: usize = 20;
-    let mut setup = Setup::start("tabs").await;
+    let mut setup = Setup::start().await;
     setup.token = setup.run("rumormill token --role write --prefix flags/");
     let server = setup.serve_page(example("html"));
     let browser = Browser::start().await;

@@ -56,7 +56,8 @@ async fn compare() {
 
 #[tokio::test]
 async fn replay() {
-    let directory = temp_dir("screenshots");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let scenario = directory.join("partition.yaml");
     let trace = directory.join("partition.jsonl");
     fs::write(&scenario, SCENARIO).expect("failed to write the scenario");
@@ -71,7 +72,6 @@ async fn replay() {
     select_node(&browser, 11).await;
     browser.script("document.querySelector('[data-testid=inspector] details').open = true", vec![]).await;
     save_page(&browser, "replay-dark").await;
-    fs::remove_dir_all(directory).expect("failed to remove the directory");
 }
 
 async fn open_at(fragment: &str, viewport: Viewport) -> (Browser, FileServer) {

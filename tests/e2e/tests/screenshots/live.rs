@@ -37,7 +37,8 @@ async fn overview_and_keys() {
 #[tokio::test]
 async fn fleet() {
     let cluster = Cluster::with_key(30, &[]).await;
-    let directory = temp_dir("shops");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let deploy = |revision: &str, setting: &str| {
         fs::write(directory.join("source/shop.conf"), setting).expect("failed to write the source");
         let options = format!("--revision {revision} --create --force --yes --url {}", cluster.url(0));
@@ -61,7 +62,7 @@ async fn fleet() {
         let check = if node % 12 == 4 { "grep -rq 'pool = 4'" } else { "true" };
         let mut command = settings::node_binary();
         command.args(["sync", "shop/conf", &format!("shop{node}"), "--service", "shop", "--check", check]);
-        Guard::start("sync", command.args(["--url", &cluster.url(node)]).current_dir(&directory))
+        Guard::start("sync", command.args(["--url", &cluster.url(node)]).current_dir(directory))
     };
     let consumers: Vec<Guard> = (0..cluster.nodes()).map(start_sync).collect();
     wait_for_machines("current", 30).await;
@@ -78,7 +79,6 @@ async fn fleet() {
         browser.client().find(Locator::Css("[data-testid=live-fleet]")).await.expect("the panel exists");
     save("live-fleet", &panel.screenshot().await.expect("failed to take a screenshot"));
     drop(consumers);
-    fs::remove_dir_all(directory).expect("failed to remove the directory");
 }
 
 fn database(pool_size: u32) -> Value {

@@ -45,10 +45,10 @@ fn children(parent: u32) -> Vec<u32> {
 /// group.
 pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     // The other user may not have access to the build directory.
-    let directory = std::env::temp_dir().join(format!("rumormill-shared-{}", std::process::id()));
+    let temporary = tempfile::tempdir().expect("a temporary directory");
+    let directory = temporary.path();
     let data = directory.join("data");
     let copy = directory.join("rumormill");
-    fs::create_dir_all(&directory).expect("create the directory");
     // If this process wrote the copy, a child that another test is starting could inherit the open file, and running
     // the copy would fail with ETXTBSY.
     assert!(Command::new("cp").arg(program()).arg(&copy).status().expect("run `cp`").success());
@@ -58,7 +58,7 @@ pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     // Runs a node as this user, and returns the key's value before it is overwritten.
     let replace = |user: u32, value: &str| {
         let mut command = Command::new(&copy);
-        command.uid(user).gid(group).current_dir(&directory).env("XDG_CONFIG_HOME", &directory);
+        command.uid(user).gid(group).current_dir(directory).env("XDG_CONFIG_HOME", directory);
         let mut node = Process::start_by(command, "a", "127.0.0.1:0", &["--insecure", "--data-dir", "data"]);
         let before = node.request(&["keys", "--insecure"])["keys"][0]["value"]
             .as_str()
@@ -77,7 +77,6 @@ pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     }
     assert_eq!(replace(other, "2"), Some(1));
     assert_eq!(replace(0, "3"), Some(2));
-    fs::remove_dir_all(directory).expect("remove the directory");
 }
 
 pub(crate) fn error_for_a_mounted_output_file_names_a_remedy_that_works() {

@@ -6,35 +6,18 @@ use sha2::{Digest, Sha256};
 use std::{
     io::{BufRead, BufReader, Write},
     net::{TcpListener, TcpStream},
-    path::PathBuf,
     process::Command,
     thread,
 };
+use tempfile::TempDir;
 
-/// A temporary directory that is removed on drop.
-struct TempDir(PathBuf);
-
-impl TempDir {
-    fn new(name: &str) -> Self {
-        let folder = env::temp_dir().join(format!("rumormill-archives-{}-{name}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        Self(folder)
-    }
-
-    /// Returns an archive in Trunk's layout, with a program that prints `version`.
-    fn pack(&self, version: &str) -> Vec<u8> {
-        let program = self.0.join("trunk");
-        fs::write(&program, format!("#!/bin/sh\necho trunk {version}\n")).unwrap();
-        assert!(Command::new("chmod").arg("+x").arg(&program).status().unwrap().success());
-        let packed = Command::new("tar").arg("-cz").arg("-C").arg(&self.0).arg("trunk").output();
-        packed.unwrap().stdout
-    }
-}
-
-impl Drop for TempDir {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+/// Returns an archive in Trunk's layout, with a program that prints `version`.
+fn pack(place: &TempDir, version: &str) -> Vec<u8> {
+    let program = place.path().join("trunk");
+    fs::write(&program, format!("#!/bin/sh\necho trunk {version}\n")).unwrap();
+    assert!(Command::new("chmod").arg("+x").arg(&program).status().unwrap().success());
+    let packed = Command::new("tar").arg("-cz").arg("-C").arg(place.path()).arg("trunk").output();
+    packed.unwrap().stdout
 }
 
 /// Installs `trunk 1.2.3` from a server that handles the connection with `answer`. Returns the error message
@@ -54,9 +37,9 @@ fn install_from_archive(
     });
     let limits = Limits { connect: 5, slow_transfer_s: 1, total: 20 };
     let archive = Archive { url, sha256: sha256.to_owned(), limits };
-    let root = place.0.join("root");
+    let root = place.path().join("root");
     let tool = Tool { program: "trunk", version: "1.2.3", package: &[], root: &root };
-    let taken = tool.install_from_archive(&archive, &place.0.join("fetched"));
+    let taken = tool.install_from_archive(&archive, &place.path().join("fetched"));
     server.join().unwrap();
     let error = taken.err().map(|error| format!("{error:#}")).unwrap_or_default();
     assert!(!error.contains('\n'), "the reason is one line: {error}");
@@ -80,8 +63,8 @@ fn check_refused(taken: (String, Option<String>), reason: &str) {
 
 #[test]
 fn valid_archive_is_installed() {
-    let place = TempDir::new("good");
-    let bytes = place.pack("1.2.3");
+    let place = TempDir::new().unwrap();
+    let bytes = pack(&place, "1.2.3");
     let taken = install_from_archive(&place, &sha256(&bytes), move |stream| {
         send(stream, "200 OK", bytes.len(), &bytes)
     });
@@ -90,8 +73,8 @@ fn valid_archive_is_installed() {
 
 #[test]
 fn archive_with_wrong_checksum_is_rejected() {
-    let place = TempDir::new("checksum");
-    let bytes = place.pack("1.2.3");
+    let place = TempDir::new().unwrap();
+    let bytes = pack(&place, "1.2.3");
     let other = sha256(b"other");
     let taken =
         install_from_archive(&place, &other, move |stream| send(stream, "200 OK", bytes.len(), &bytes));
@@ -100,8 +83,8 @@ fn archive_with_wrong_checksum_is_rejected() {
 
 #[test]
 fn archive_with_wrong_version_is_rejected() {
-    let place = TempDir::new("version");
-    let bytes = place.pack("1.2.4");
+    let place = TempDir::new().unwrap();
+    let bytes = pack(&place, "1.2.4");
     let taken = install_from_archive(&place, &sha256(&bytes), move |stream| {
         send(stream, "200 OK", bytes.len(), &bytes)
     });
@@ -110,7 +93,7 @@ fn archive_with_wrong_version_is_rejected() {
 
 #[test]
 fn download_from_unresponsive_server_times_out() {
-    let place = TempDir::new("silent");
+    let place = TempDir::new().unwrap();
     // The server keeps the connection open until the client closes it.
     let taken = install_from_archive(&place, "", |stream| BufReader::new(stream).lines().for_each(drop));
     check_refused(taken, "cannot be fetched: curl: (28)");
@@ -118,15 +101,15 @@ fn download_from_unresponsive_server_times_out() {
 
 #[test]
 fn missing_archive_is_reported() {
-    let place = TempDir::new("missing");
+    let place = TempDir::new().unwrap();
     let taken = install_from_archive(&place, "", |stream| send(stream, "404 Not Found", 0, b""));
     check_refused(taken, "404");
 }
 
 #[test]
 fn truncated_download_is_rejected() {
-    let place = TempDir::new("cut");
-    let bytes = place.pack("1.2.3");
+    let place = TempDir::new().unwrap();
+    let bytes = pack(&place, "1.2.3");
     // The checksum matches the truncated body, so only the truncation can cause the failure.
     let half = bytes[..bytes.len() / 2].to_vec();
     let taken = install_from_archive(&place, &sha256(&half), move |stream| {

@@ -3,32 +3,16 @@ use clap::Parser;
 use rumormill_core::Duration;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
+use tempfile::TempDir;
 
-/// A temporary directory that is removed on drop.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new() -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("rumormill-config-{}-{number}", std::process::id()));
-        fs::create_dir_all(&path).expect("create a temporary directory");
-        Self(path)
-    }
-
-    fn file(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.0.join(name);
-        fs::write(&path, text).expect("write a temporary file");
-        path
-    }
+fn temp_dir() -> TempDir {
+    TempDir::new().expect("create a temporary directory")
 }
 
-impl Drop for Folder {
-    fn drop(&mut self) {
-        // A leftover temporary directory is harmless.
-        let _ = fs::remove_dir_all(&self.0);
-    }
+fn write_file(folder: &TempDir, name: &str, text: &str) -> PathBuf {
+    let path = folder.path().join(name);
+    fs::write(&path, text).expect("write a temporary file");
+    path
 }
 
 fn run_args(flags: &[&str]) -> RunArgs {
@@ -55,8 +39,9 @@ fn origin<'a>(settings: &'a Settings, key: &str) -> &'a str {
 
 #[test]
 fn each_layer_overrides_the_previous_one() {
-    let folder = Folder::new();
-    let file = folder.file(
+    let folder = temp_dir();
+    let file = write_file(
+        &folder,
         "node.yaml",
         "name: from-file\nfanout: 2\narity: 3\ninterval_ms: 200\njoin: [a:1, b:2]\nlimiter: {bucket: {capacity: 9, refill_per_s: 9, reserve: 1}}\n",
     );
@@ -91,10 +76,10 @@ fn every_duration_setting_accepts_units() {
         };
         assert_eq!(key.allowed.parse_variable("2m"), expected, "{}", key.name);
     }
-    let folder = Folder::new();
+    let folder = temp_dir();
     let load_with = |duration: &str| {
         let text = format!("services: [{{name: a, check: {{tcp: 'a:1', interval_ms: {duration}}}}}]");
-        let file = folder.file("node.yaml", &format!("{text}\nprobe_ms: {duration}"));
+        let file = write_file(&folder, "node.yaml", &format!("{text}\nprobe_ms: {duration}"));
         load_all(Some(&file), &[], &["--interval-ms", duration]).expect("valid")
     };
     let with_unit = load_with("2s");
@@ -115,7 +100,7 @@ fn limiter_flag_accepts_the_forms_that_its_error_shows() {
 
 #[test]
 fn all_file_formats_are_equivalent() {
-    let folder = Folder::new();
+    let folder = temp_dir();
     let limiter = rumormill_core::LimiterConfig::Bucket { capacity: 9, refill_per_s: 9, reserve: 1 };
     for (name, text) in [
         (
@@ -131,19 +116,19 @@ fn all_file_formats_are_equivalent() {
             r#"{"strategy": "tree", "cycles": false, "limiter": {"bucket": {"capacity": 9, "refill_per_s": 9, "reserve": 1}}}"#,
         ),
     ] {
-        let settings =
-            load_all(Some(&folder.file(name, text)), &[], &[]).unwrap_or_else(|error| panic!("{error}"));
+        let settings = load_all(Some(&write_file(&folder, name, text)), &[], &[])
+            .unwrap_or_else(|error| panic!("{error}"));
         let Tuning { strategy, cycles, limiter: read, .. } = settings.tuning;
         assert_eq!((strategy, cycles, read), (rumormill_core::Strategy::Tree, false, limiter), "{name}");
     }
-    let empty = load_all(Some(&folder.file("empty.yaml", "# nothing yet\n")), &[], &[])
+    let empty = load_all(Some(&write_file(&folder, "empty.yaml", "# nothing yet\n")), &[], &[])
         .expect("an empty file is valid");
     assert_eq!(empty.tuning, Tuning::default());
 }
 
 #[test]
 fn dotted_key_can_be_set_in_every_layer() {
-    let folder = Folder::new();
+    let folder = temp_dir();
     let files = [
         ("a.yaml", "tls: {cert: a, key: b}\n"),
         ("b.yaml", "tls.cert: a\ntls.key: b\n"),
@@ -151,25 +136,28 @@ fn dotted_key_can_be_set_in_every_layer() {
     ];
     let expected = CertificateFiles { ca: Some("c".into()), ..CertificateFiles::new("a", "b") };
     for (name, text) in files {
-        let file = folder.file(name, text);
+        let file = write_file(&folder, name, text);
         for (variables, flags) in [(&[("RUMORMILL_TLS_CA", "c")][..], &[][..]), (&[], &["--tls-ca", "c"])] {
             let settings = load_all(Some(&file), variables, flags).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(settings.certificate.as_ref(), Some(&expected), "{name}");
             assert_eq!(origin(&settings, "tls.cert"), file.display().to_string());
-            let printed = folder.file("printed.yaml", &as_yaml(&settings.value_origins));
+            let printed = write_file(&folder, "printed.yaml", &as_yaml(&settings.value_origins));
             assert_eq!(load_all(Some(&printed), &[], &[]).expect("valid").certificate, settings.certificate);
         }
     }
-    let unknown =
-        load_all(Some(&folder.file("a.yaml", "tls: {crt: a}\n")), &[], &[]).expect_err("an unknown key");
+    let unknown = load_all(Some(&write_file(&folder, "a.yaml", "tls: {crt: a}\n")), &[], &[])
+        .expect_err("an unknown key");
     assert!(unknown.to_string().contains("'tls.crt'; did you mean 'tls.cert'?"), "{unknown}");
 }
 
 #[test]
 fn file_with_only_a_list_is_a_join_list() {
-    let folder = Folder::new();
-    let list = folder
-        .file("nodes.json", r#"["http://a:1", {"name": "b", "url": "ws://b:2/gossip"}, {"address": "c:3"}]"#);
+    let folder = temp_dir();
+    let list = write_file(
+        &folder,
+        "nodes.json",
+        r#"["http://a:1", {"name": "b", "url": "ws://b:2/gossip"}, {"address": "c:3"}]"#,
+    );
     let expected = ["http://a:1", "ws://b:2/gossip", "c:3"];
     assert_eq!(load_all(Some(&list), &[], &[]).expect("a list alone").join, expected);
     let path = list.display().to_string();
@@ -179,9 +167,9 @@ fn file_with_only_a_list_is_a_join_list() {
 
 #[test]
 fn errors_name_the_origin_the_key_and_the_allowed_values() {
-    let folder = Folder::new();
+    let folder = temp_dir();
     let check = |name: &str, text: &str, parts: &[&str]| {
-        let path = folder.file(name, text);
+        let path = write_file(&folder, name, text);
         let error = load_all(Some(&path), &[], &[]).expect_err(text).to_string();
         assert!(error.starts_with(&path.display().to_string()), "{error}");
         for part in parts {
@@ -233,7 +221,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     check("a.json", "[1]", &["1 is not a node"]);
     check("a.toml", "name = \n", &["TOML"]);
 
-    let missing = load_all(Some(&folder.0.join("none.yaml")), &[], &[]).expect_err("a missing file");
+    let missing = load_all(Some(&folder.path().join("none.yaml")), &[], &[]).expect_err("a missing file");
     assert!(missing.to_string().contains("none.yaml: cannot be read"), "{missing}");
     let variable =
         load_all(None, &[("RUMORMILL_FANOUT", "two")], &[]).expect_err("an invalid number").to_string();
@@ -277,13 +265,13 @@ fn kubernetes_service_variables_are_ignored() {
 
 #[test]
 fn printed_configuration_round_trips() {
-    let folder = Folder::new();
+    let folder = temp_dir();
     let first = load_all(None, &[("RUMORMILL_NAME", "a")], &["--interval-ms", "5000", "--join", "b:1"])
         .expect("valid");
     let printed = as_yaml(&first.value_origins);
     assert!(printed.contains("# RUMORMILL_NAME"), "{printed}");
     assert!(printed.contains("# --interval-ms"), "{printed}");
-    let again = load_all(Some(&folder.file("printed.yaml", &printed)), &[], &[]).expect("valid");
+    let again = load_all(Some(&write_file(&folder, "printed.yaml", &printed)), &[], &[]).expect("valid");
     assert_eq!(
         (again.name, again.join, again.tuning),
         (first.name.clone(), first.join.clone(), first.tuning)
@@ -309,11 +297,11 @@ fn every_key_is_documented() {
 
 #[test]
 fn ordinary_spellings_are_accepted() {
-    let folder = Folder::new();
+    let folder = temp_dir();
     let yaml = "join: a:7700\ntags: {Zone: eu-1, rack: 7}\nstore_bytes_max: 512MB\ndrain_ms: 1.5s\n";
     let toml =
         "join = 'a:7700'\nstore_bytes_max = '512MB'\ndrain_ms = '1.5s'\n[tags]\nZone = 'eu-1'\nrack = 7\n";
-    for file in [folder.file("node.yaml", yaml), folder.file("node.toml", toml)] {
+    for file in [write_file(&folder, "node.yaml", yaml), write_file(&folder, "node.toml", toml)] {
         let variables = [("RUMORMILL_HISTORY_BYTES_MAX", "1MiB")];
         let flags = ["--store-memory-max", "1GiB", "--leave-timeout", "1m30s"];
         let settings = load_all(Some(&file), &variables, &flags).expect("valid settings");

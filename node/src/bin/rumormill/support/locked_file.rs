@@ -113,7 +113,8 @@ mod tests {
 
     #[test]
     fn lock_that_is_released_a_moment_later_is_acquired() {
-        let path = std::env::temp_dir().join(format!("rumormill-released-lock-{}", std::process::id()));
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("lock");
         let predecessor = try_lock(&path).expect("the directory is writable").expect("the lock is free");
         let release = thread::spawn(move || {
             thread::sleep(RETRY_INTERVAL);
@@ -121,15 +122,14 @@ mod tests {
         });
         assert!(lock_after_predecessor(&path).expect("the file exists").is_some());
         release.join().expect("the thread ends");
-        fs::remove_file(path).expect("the file exists");
     }
 
     #[test]
     fn lock_is_exclusive_and_has_the_read_access_that_windows_requires() {
-        let path = std::env::temp_dir().join(format!("rumormill-readable-lock-{}", std::process::id()));
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("lock");
         let lock = try_lock(&path).expect("the directory is writable").expect("the lock is free");
         assert!(try_lock(&path).expect("the file exists").is_none());
         io::read_to_string(lock).expect("the file is open for reading");
-        fs::remove_file(path).expect("the file exists");
     }
 }

@@ -8,13 +8,14 @@ use std::fs;
 
 /// Opens a page of another origin with a `<rumormill-lab>` whose attribute `run` has this value, clicks it, and enters its frame.
 async fn enter_embedded(browser: &Browser, dashboard: &FileServer, run: &str) {
-    let folder = temp_dir("host");
+    let temporary = temp_dir();
+    let folder = temporary.path();
     let page = format!(
         r#"<!doctype html><link rel="icon" href="data:,"><script src="{}rumormill-lab.js"></script><rumormill-lab run="{run}"></rumormill-lab>"#,
         dashboard.url()
     );
     fs::write(folder.join("index.html"), page).expect("failed to write the page");
-    let host = FileServer::start(&folder, "/");
+    let host = FileServer::start(folder, "/");
     browser.open(&host.url()).await;
     let loaded = "return performance.getEntriesByType('resource').length";
     assert_eq!(browser.script(loaded, vec![]).await, json!(1), "only the script loads before the click");
@@ -26,7 +27,6 @@ async fn enter_embedded(browser: &Browser, dashboard: &FileServer, run: &str) {
         document.querySelector('iframe').style.cssText = 'width: 900px; height: 640px'";
     browser.script(lift, vec![]).await;
     browser.client().enter_frame(0).await.expect("failed to enter the frame");
-    fs::remove_dir_all(folder).expect("failed to remove the directory");
 }
 
 #[tokio::test]

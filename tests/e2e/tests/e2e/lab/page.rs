@@ -4,6 +4,7 @@ use fantoccini::{Locator, actions};
 use rumormill_e2e::{Browser, FileServer, Viewport, settings, temp_dir, until};
 use serde_json::json;
 use std::{fs, path::PathBuf, time::Duration};
+use tempfile::TempDir;
 
 /// Timeout for a simulation run. It allows for a heavily loaded machine.
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
@@ -197,12 +198,12 @@ pub(crate) async fn drag(browser: &Browser, from: (f64, f64), to: (f64, f64)) {
 
 /// A download directory that is deleted on drop.
 #[derive(Debug)]
-pub(crate) struct Downloads(pub(super) PathBuf);
+pub(crate) struct Downloads(pub(super) TempDir);
 
 impl Downloads {
-    pub(crate) async fn of(browser: &Browser, name: &str) -> Self {
-        let folder = temp_dir(name);
-        browser.set_download_dir(&folder).await;
+    pub(crate) async fn of(browser: &Browser) -> Self {
+        let folder = temp_dir();
+        browser.set_download_dir(folder.path()).await;
         Self(folder)
     }
 
@@ -213,12 +214,6 @@ impl Downloads {
             entries.into_iter().find(|path| path.to_string_lossy().ends_with(ending))
         })
         .await
-    }
-}
-
-impl Drop for Downloads {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

@@ -9,14 +9,16 @@ use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::json;
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{fs, process::Command};
+use tempfile::{NamedTempFile, TempPath};
 
 /// A temporary file that is deleted on drop.
-struct Trace(PathBuf);
+struct Trace(TempPath);
 
 impl Trace {
     fn new(name: &str, bytes: &[u8]) -> Self {
-        let path = env::temp_dir().join(format!("rumormill-e2e-{}-{name}", std::process::id()));
+        let path =
+            NamedTempFile::with_suffix(format!("-{name}")).expect("failed to create a file").into_temp_path();
         fs::write(&path, bytes).expect("failed to write a temporary file");
         Self(path)
     }
@@ -42,12 +44,6 @@ impl Trace {
             .status;
         assert!(status.success());
         trace
-    }
-}
-
-impl Drop for Trace {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
     }
 }
 

@@ -56,7 +56,7 @@ async fn is_the_same(browser: &Browser, at: f64, trace_hash: &str) {
 #[tokio::test]
 async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let (browser, server) = lab().await;
-    let downloads = Downloads::of(&browser, "share").await;
+    let downloads = Downloads::of(&browser).await;
     run_with_acts(&browser).await;
     let link = link(&browser).await;
     let at = clock(&browser).await;
@@ -70,7 +70,7 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let scenario = downloads.file(".yaml").await;
     let name = scenario.file_name().expect("the file has a name").to_string_lossy().into_owned();
     assert_eq!(command, format!("rumormill sim run {name}"));
-    let traced = downloads.0.join("by-the-program.jsonl");
+    let traced = downloads.0.path().join("by-the-program.jsonl");
     let output = settings::node_binary()
         .args(["sim", "run", "--json", "--trace"])
         .args([&traced, &scenario])
@@ -122,7 +122,7 @@ async fn released_link_with_zones_and_a_moved_node_opens_the_same_run() {
     let (_, query) = released.split_once("#/lab?").expect("the header contains the link");
     let query = query.lines().next().expect("the link has a query");
     let (browser, server) = lab().await;
-    let downloads = Downloads::of(&browser, "released").await;
+    let downloads = Downloads::of(&browser).await;
     browser.open(&format!("{}#/lab?{query}", server.url())).await;
     browser.text(&by_testid("link-note"), |text| text.contains("Shared run")).await;
     until("the shared time", LIMIT, async || (clock(&browser).await == 3.0).then_some(())).await;

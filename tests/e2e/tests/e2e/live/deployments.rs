@@ -29,16 +29,17 @@ pub(super) const MOCK_INVENTORY: &str = "const [status, body] = arguments;
 async fn bundles_are_compared_by_file_and_faults_become_drift() {
     let browser = Browser::start().await;
     let cluster = Cluster::with_key(3, &PATIENT).await;
-    let directory = temp_dir("deployments");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     for node in 0..3 {
         register(&cluster, node, "shop", "up").await;
     }
     put(&cluster, 0, "shop/motd", json!("good")).await;
     fs::write(directory.join("motd.j2"), r#"{{ key("shop/motd") }}"#).unwrap();
-    deploy(&cluster, &directory, "v1", "pool = 4");
+    deploy(&cluster, directory, "v1", "pool = 4");
     let start = |node, line: &str| {
         let mut command = settings::node_binary();
-        command.args(line.split(' ')).current_dir(&directory).env("RUMORMILL_URL", cluster.url(node));
+        command.args(line.split(' ')).current_dir(directory).env("RUMORMILL_URL", cluster.url(node));
         Guard::start(line, &mut command)
     };
     let [first, second, third] =
@@ -50,7 +51,7 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
 
     // With this file, the second bundle needs chunks.
     fs::write(directory.join("source/zeros.bin"), vec![0; 3 << 20]).unwrap();
-    deploy(&cluster, &directory, "v2", "pool = <b>8</b>");
+    deploy(&cluster, directory, "v2", "pool = <b>8</b>");
     bundle_is_compared_and_rolled_back(&browser).await;
 
     open_tab(&browser, "overview").await;
@@ -95,7 +96,7 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
     click(&browser, "live-confirm-no").await;
     browser.assert_quiet_console().await;
 
-    write_source(&directory, "pool = 16");
+    write_source(directory, "pool = 16");
     let apply = start(0, &format!("{APPLY} --revision v3 --unchecked --soak 5m"));
     let reader = shell("rumormill token --role read --prefix shop/");
     sign_out(&browser).await;
@@ -109,7 +110,6 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
     shell(&format!("rumormill history shop/conf --purge --yes --url {}", cluster.url(0)));
     wait_for_text(&browser, "live-rollout", &["no longer stored"]).await;
     drop([apply, second, render]);
-    fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use std::fs;
 async fn link_picture_tables_and_recording_are_exported() {
     let (_cluster, server, browser) = cluster_page(3).await;
     with_axe(&browser).await;
-    let downloads = Downloads::of(&browser, "live-export").await;
+    let downloads = Downloads::of(&browser).await;
     set_in_page(&browser, "color", "teal").await;
     open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "alive", 3).await;

@@ -21,7 +21,8 @@ const LIMIT: Duration = Duration::from_secs(90);
 async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
     let cluster = Cluster::with_key(14, &[&PATIENT[..], &["--processes"]].concat()).await;
     wait_for_member_count(&cluster, "alive", 14).await;
-    let directory = temp_dir("fleet");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     fs::create_dir_all(directory.join("source")).unwrap();
     fs::write(directory.join("source/shop.conf"), "pool = 4").unwrap();
     let run = |line: &str| {
@@ -32,7 +33,7 @@ async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
     run("rumormill deploy apply shop/conf source --service shop --revision v1 --create --force --yes");
     let mut command = settings::node_binary();
     command.args(["sync", "shop/conf", "site", "--service", "shop", "--url", &cluster.url(1)]);
-    let sync = Guard::start("sync", command.current_dir(&directory));
+    let sync = Guard::start("sync", command.current_dir(directory));
 
     let browser = Browser::start().await;
     browser.open(&shell(&format!("rumormill dashboard --role admin --url {}", cluster.url(0)))).await;
@@ -68,7 +69,6 @@ async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
     click(&browser, "live-to-topology").await;
     wait_for_tab(&browser, "gossip").await;
     drop(sync);
-    fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test]
@@ -113,7 +113,8 @@ async fn ten_thousand_leaves_are_summarised() {
 
 #[tokio::test]
 async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
-    let directory = temp_dir("leaves");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let [hub, first, second] = [(); 3].map(|()| free_ports(1));
     let run = |line: &str| {
         shell(&format!(
@@ -124,7 +125,7 @@ async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
     let start = |line: &str| {
         let mut command = settings::node_binary();
         command.args(line.split(' ')).args(["--key-file", "key"]).env("RUMORMILL_PAGE", settings::dist());
-        Guard::start(line, command.current_dir(&directory))
+        Guard::start(line, command.current_dir(directory))
     };
     let service = "services: [{name: shop, check: {command: [test, '!', -e, down], interval_ms: 500, timeout_ms: 20000}}]";
     fs::write(directory.join("leaf.yaml"), service).unwrap();
@@ -174,7 +175,6 @@ async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
     with_axe(&browser).await;
     check(&browser, "live-leaves-removed").await;
     drop(processes);
-    fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test]

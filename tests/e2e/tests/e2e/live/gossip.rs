@@ -291,7 +291,8 @@ async fn processes_keep_their_switches_and_a_hidden_page_requests_no_traces() {
 
 #[tokio::test]
 async fn own_cluster_changes_only_through_dialogs_and_masks_secrets() {
-    let directory = temp_dir("gossip");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let key_file = directory.join("key").display().to_string();
     shell(&format!("rumormill keygen --key-file '{key_file}'"));
     let node = Server::node(&free_address(), &["--name", "first", "--key-file", &key_file]).await;
@@ -349,5 +350,4 @@ async fn own_cluster_changes_only_through_dialogs_and_masks_secrets() {
     open_tab(&reader, "gossip").await;
     wait_for_row(&reader, "[data-member=second]", &["from first", "value ••••••"]).await;
     assert_eq!(count(&reader, ".gossip-side button").await, 0);
-    std::fs::remove_dir_all(directory).expect("failed to remove the directory");
 }

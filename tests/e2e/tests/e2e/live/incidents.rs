@@ -18,7 +18,8 @@ const MARKUP: &str = "<b/id=injected>bold</b>";
 /// been killed, and the health check of `search` on n5 fails.
 async fn broken_cluster() -> (Cluster, Server) {
     let cluster = Cluster::demo(4, &QUICK).await;
-    let directory = temp_dir("incident");
+    let temporary = temp_dir();
+    let directory = temporary.path();
     let config = directory.join("node.json");
     let check = json!({ "command": ["sh", "-c", format!("echo 'index is corrupt {MARKUP}'; exit 2")] });
     let services = json!({ "services": [{ "name": "search", "port": 9200, "check": check }] });
@@ -28,7 +29,6 @@ async fn broken_cluster() -> (Cluster, Server) {
     let seed = cluster.url(0);
     let arguments = ["--insecure", "--name", "n5", "--config", &config, "--tag", &tag, "--join", &seed];
     let fifth = Server::node(&free_address(), &[&arguments, &QUICK[1..]].concat()).await;
-    fs::remove_dir_all(directory).expect("failed to remove the configuration");
     wait_for_member_count(&cluster, "alive", 5).await;
 
     for number in 0..59 {

@@ -176,9 +176,8 @@ mod tests {
 
     #[test]
     fn state_file_is_compacted_and_survives_torn_write() {
-        let folder = std::env::temp_dir().join(format!("rumormill-journal-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("create directory");
-        let path = folder.join("state");
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let path = folder.path().join("state");
         let stored = "{\"rumormill_watch\":1,\"prefix\":\"\"}\n[\"old\",{\"kind\":\"set\",\"done\":\"1\"}]\n[\"old\",nu";
         fs::write(&path, stored).expect("write file");
         let mut journal =
@@ -195,6 +194,5 @@ mod tests {
             );
             assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");
         }
-        fs::remove_dir_all(folder).expect("remove directory");
     }
 }

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
 const HOST: &str = "127.0.0.1";
@@ -70,7 +71,6 @@ struct Ports {
 pub(crate) struct Cluster {
     system: System,
     binary: Binary,
-    directory: PathBuf,
     has_data_directories: bool,
     ports: Vec<Ports>,
     /// Rumormill's `Authorization` header.
@@ -78,17 +78,13 @@ pub(crate) struct Cluster {
     /// Additional environment variables for the nodes.
     settings: BTreeMap<&'static str, String>,
     nodes: [Option<Process>; 3],
+    directory: TempDir,
 }
 
 impl Cluster {
     /// Prepares a cluster. Only Rumormill can run without data directories.
     pub(crate) fn new(system: System, program: &Path, has_data_directories: bool) -> Result<Self> {
-        static CREATED: AtomicU32 = AtomicU32::new(0);
-        let number = CREATED.fetch_add(1, Ordering::Relaxed);
-        // The temporary directory may be in memory, where syncing a file costs nothing.
-        let directory =
-            std::env::current_exe()?.with_file_name(format!("bench-{}-{number}", std::process::id()));
-        fs::create_dir(&directory)?;
+        let directory = directory_on_disk()?;
         let mut ports = Vec::new();
         for _ in 0..3 {
             let first = consecutive_ports(3);
@@ -96,7 +92,7 @@ impl Cluster {
         }
         let mut cluster = Self {
             system,
-            binary: Binary::new(program, &directory)?,
+            binary: Binary::new(program, directory.path())?,
             directory,
             has_data_directories,
             ports,
@@ -115,7 +111,7 @@ impl Cluster {
     /// Returns a command whose environment cannot point it at the user's own configuration or cluster.
     pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(self.binary.path());
-        command.env_clear().env("HOME", &self.directory).current_dir(&self.directory);
+        command.env_clear().env("HOME", self.directory.path()).current_dir(self.directory.path());
         self.binary.configure(command)
     }
 
@@ -215,7 +211,7 @@ impl Cluster {
                     // Consul's recommendation for production. The default elects a leader more slowly.
                     "performance": {"raft_multiplier": 1},
                 });
-                fs::write(self.directory.join(format!("{name}.json")), config.to_string())?;
+                fs::write(self.directory.path().join(format!("{name}.json")), config.to_string())?;
                 command.args(["agent", &format!("-config-file={name}.json")]);
             }
         }
@@ -224,7 +220,7 @@ impl Cluster {
     }
 
     pub(crate) fn log_file(&self, node: usize) -> PathBuf {
-        self.directory.join(format!("n{node}.log"))
+        self.directory.path().join(format!("n{node}.log"))
     }
 
     pub(crate) fn kill(&mut self, node: usize) {
@@ -354,10 +350,15 @@ impl Cluster {
     }
 }
 
+/// Creates a directory next to this program. The system's temporary directory may be in memory, where syncing a file costs nothing.
+pub(crate) fn directory_on_disk() -> Result<TempDir> {
+    let program = std::env::current_exe()?;
+    Ok(TempDir::with_prefix_in("bench-", program.parent().context("the program has no directory")?)?)
+}
+
 impl Drop for Cluster {
     fn drop(&mut self) {
         (0..3).for_each(|node| self.kill(node));
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

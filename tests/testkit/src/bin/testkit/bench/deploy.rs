@@ -1,5 +1,6 @@
 //! Measures the time of `deploy apply --wait 100%`, and the gossip traffic of the sites meanwhile.
 
+use super::cluster::directory_on_disk;
 use super::table::Table;
 use crate::fleet::{Fleet, SitePriority};
 use anyhow::{Context, Result, ensure};
@@ -7,7 +8,7 @@ use rumormill_testkit::{Binary, http};
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{env, fs, process, thread};
+use std::{fs, thread};
 
 /// Time for the last reports to reach all sites.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
@@ -28,8 +29,7 @@ pub(crate) fn run(program: &Path, sizes: &[u16], quick: bool) -> Result<Table> {
         "Idle traffic in the same time",
     ]);
     for &sites in sizes {
-        // The temporary directory may be in memory, where syncing a file costs nothing.
-        let home = env::current_exe()?.with_file_name(format!("bench-{}-deploy", process::id()));
+        let home = directory_on_disk()?.keep();
         let cells = measure(&Binary::new(program, &home)?, sites, quick)
             .with_context(|| format!("the logs are in {}", home.display()))?;
         fs::remove_dir_all(home)?;

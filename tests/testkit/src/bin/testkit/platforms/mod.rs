@@ -10,6 +10,7 @@ use rumormill_testkit::Binary;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use tempfile::TempDir;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -24,8 +25,7 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<()> {
-    let home = std::env::temp_dir().join(format!("rumormill-platforms-{}", std::process::id()));
-    fs::create_dir(&home)?;
+    let home = TempDir::with_prefix("rumormill-platforms-")?.keep();
     check_all(options, &home).with_context(|| format!("the logs are in {}", home.display()))?;
     fs::remove_dir_all(&home).context("failed to remove the nodes' directory")
 }

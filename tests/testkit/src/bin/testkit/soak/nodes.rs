@@ -3,13 +3,13 @@
 use super::client::Client;
 use super::clocks::Clocks;
 use super::network::{Network, run};
-use anyhow::Context;
 use rumormill_api::StatusView;
 use rumormill_core::Status;
 use rumormill_testkit::{Binary, Process, usage};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use tempfile::TempDir;
 
 /// Size of a node's disk, several times the amount of data that the writers produce.
 const DISK_SIZE_OPTION: &str = "size=96m";
@@ -33,12 +33,7 @@ pub(crate) struct Nodes {
 impl Nodes {
     /// Starts all nodes and waits until each one responds.
     pub(crate) fn start(current: &Path, next: Option<&Path>, network: Network) -> anyhow::Result<Self> {
-        let directory = std::env::temp_dir().join(format!("rumormill-soak-{}", std::process::id()));
-        // Process IDs repeat across PID namespaces, so an earlier run may have used the same directory.
-        if directory.exists() {
-            fs::remove_dir_all(&directory).context("failed to remove the directory of an earlier run")?;
-        }
-        fs::create_dir_all(&directory)?;
+        let directory = TempDir::with_prefix("rumormill-soak-")?.keep();
         let clocks = Clocks::new(&directory)?;
         let len = network.len();
         let mut nodes = Self {

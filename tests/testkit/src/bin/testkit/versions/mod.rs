@@ -21,6 +21,7 @@ use rumormill_testkit::Binary;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use tempfile::TempDir;
 
 /// A check, which takes the released and the current binary and returns a summary.
 type Check = fn(&Binary, &Binary) -> Result<String>;
@@ -60,8 +61,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let selected: Vec<_> = CHECKS.iter().filter(|(name, _)| name.contains(filter)).collect();
     ensure!(!selected.is_empty(), "no check has `{filter}` in its name");
     let mut failed = Vec::new();
-    for (number, (name, check)) in selected.into_iter().enumerate() {
-        let home = std::env::temp_dir().join(format!("rumormill-versions-{}-{number}", std::process::id()));
+    for (name, check) in selected {
+        let home = TempDir::with_prefix("rumormill-versions-")?.keep();
         let started = Instant::now();
         match run_check(*check, options, &home) {
             Ok(summary) => println!("ok  {name}: {summary}, after {:.1} s", started.elapsed().as_secs_f64()),
