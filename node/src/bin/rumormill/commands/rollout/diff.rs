@@ -1,13 +1,16 @@
 //! Shows how a rollout changes a value.
 
 use crate::support::connect::{plain_text, preview_value};
-use rumormill_api::diff::{Edit, lines};
+use rumormill_api::diff::{Edit, hunks};
 use rumormill_api::exact::Json;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Number of unchanged lines before and after each change, as in `diff -u`.
 const CONTEXT_LINES: usize = 3;
+
+/// The line that replaces omitted lines.
+const GAP: &str = "...\n";
 
 /// Returns the text of a string, the size and hash of a binary value, or one line for each field of other JSON.
 pub(super) fn comparable_text(value: &Json, is_binary: bool) -> String {
@@ -47,23 +50,22 @@ pub(super) fn format_changed_lines(old: Option<&str>, new: &str) -> String {
     if old == Some(new) {
         return "(no difference)".to_owned();
     }
-    let lines = lines(old, Some(new));
     let mut text = String::new();
-    let mut is_in_gap = false;
-    for (index, (edit, line)) in lines.iter().enumerate() {
-        let nearby = &lines[index.saturating_sub(CONTEXT_LINES)..lines.len().min(index + CONTEXT_LINES + 1)];
-        let is_omitted = nearby.iter().all(|(edit, _)| *edit == Edit::Kept);
-        let sign = match edit {
-            Edit::Kept => ' ',
-            Edit::Removed => '-',
-            Edit::Added => '+',
-        };
-        if !is_omitted {
-            text += &format!("{sign} {line}\n");
-        } else if !is_in_gap {
-            text += "...\n";
+    for (index, hunk) in hunks(old, Some(new), CONTEXT_LINES).into_iter().enumerate() {
+        if index == 0 && hunk.has_gap_before {
+            text += GAP;
         }
-        is_in_gap = is_omitted;
+        for (edit, line) in hunk.lines {
+            let sign = match edit {
+                Edit::Kept => ' ',
+                Edit::Removed => '-',
+                Edit::Added => '+',
+            };
+            text += &format!("{sign} {line}\n");
+        }
+        if hunk.has_gap_after {
+            text += GAP;
+        }
     }
     text
 }
@@ -77,6 +79,13 @@ mod tests {
         assert_eq!(
             format_changed_lines(Some("1\n2\n3\n4\n5\nold"), "1\n2\n3\n4\n5\nnew"),
             "...\n  3\n  4\n  5\n- old\n+ new\n"
+        );
+        assert_eq!(
+            format_changed_lines(
+                Some("a\n1\n2\n3\n4\n5\n6\n7\nb\n1\n2\n3\n4"),
+                "1\n2\n3\n4\n5\n6\n7\n1\n2\n3\n4"
+            ),
+            "- a\n  1\n  2\n  3\n...\n  5\n  6\n  7\n- b\n  1\n  2\n  3\n...\n"
         );
     }
 
