@@ -15,11 +15,11 @@ use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rumormill_api::{Problem, Role};
 use rumormill_core::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::fmt::Write as _;
 use std::future::Future;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -554,26 +554,18 @@ pub(super) fn is_problem(response: &Response<Incoming>) -> bool {
     response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/problem+json")
 }
 
+/// All characters but the unreserved ones of RFC 3986.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const ESCAPED_IN_PATH: &AsciiSet = &ESCAPED.remove(b'/');
+
 /// Percent-encodes a key for use in a URL path. Slashes are preserved.
 pub fn key_path(key: &str) -> String {
-    percent_encode(key, true)
+    utf8_percent_encode(key, ESCAPED_IN_PATH).to_string()
 }
 
 /// Percent-encodes a query parameter value.
 pub fn query_value(value: &str) -> String {
-    percent_encode(value, false)
-}
-
-fn percent_encode(text: &str, keep_slashes: bool) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => escaped.push(byte.into()),
-            b'/' if keep_slashes => escaped.push('/'),
-            _ => write!(escaped, "%{byte:02X}").expect("writing to a string does not fail"),
-        }
-    }
-    escaped
+    utf8_percent_encode(value, ESCAPED).to_string()
 }
 
 #[cfg(test)]
@@ -597,6 +589,6 @@ mod tests {
     #[test]
     fn key_path_escapes_everything_but_slashes() {
         assert_eq!(key_path("a/b c?#%é"), "a/b%20c%3F%23%25%C3%A9");
-        assert_eq!(query_value("a/b"), "a%2Fb");
+        assert_eq!(query_value("a/b-_.~+&="), "a%2Fb-_.~%2B%26%3D");
     }
 }
