@@ -97,7 +97,7 @@ mod tools;
 #[doc(hidden)]
 pub use net::address;
 #[doc(hidden)]
-pub use os::{atomic_file, rlimit};
+pub use os::{atomic_file, mountinfo, rlimit};
 #[doc(hidden)]
 pub use rumormill_agent::prefix;
 #[doc(hidden)]

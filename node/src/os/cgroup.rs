@@ -5,6 +5,7 @@
 //! process's cgroup and the mount point. Ancestors above the mount point are hidden from a container, but cgroup v1
 //! still reports their limit in `memory.stat`.
 
+use super::mountinfo::{self, Mount};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
@@ -27,21 +28,17 @@ fn memory_limit_from(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let inherited = stat.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
         limits.chain(inherited.and_then(|limit| limit.parse::<u64>().ok())).min()
     };
-    let directories = mounts.lines().filter_map(|mount| cgroup_directories(mount, &cgroups)).flatten();
+    let directories =
+        mountinfo::parse(&mounts).filter_map(|mount| cgroup_directories(&mount, &cgroups)).flatten();
     directories.filter_map(|directory| limit_of(&directory)).min().filter(|limit| *limit < UNLIMITED)
 }
 
-/// Returns the directories of this process's cgroup and its ancestors under one line of `mountinfo`, or `None` if the
+/// Returns the directories of this process's cgroup and its ancestors under a mount, or `None` if the
 /// mount cannot have a memory limit for this process.
-fn cgroup_directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
-    // The format is `ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS... - TYPE SOURCE SUPER_OPTIONS`.
-    let (mount, file_system) = mount.split_once(" - ")?;
-    let mut fields = mount.split(' ').skip(3).map(unescape_mount_path);
-    let root = fields.next()?;
-    let mount_point = fields.next()?;
-    let controller = match file_system.split(' ').collect::<Vec<_>>()[..] {
-        ["cgroup2", ..] => "",
-        ["cgroup", _, options] if options.split(',').any(|option| option == "memory") => "memory",
+fn cgroup_directories(mount: &Mount, cgroups: &str) -> Option<Vec<PathBuf>> {
+    let controller = match mount.file_system {
+        "cgroup2" => "",
+        "cgroup" if mount.options.split(',').any(|option| option == "memory") => "memory",
         _ => return None,
     };
     // The format is `ID:CONTROLLERS:PATH`. The list of controllers is empty for cgroup v2.
@@ -49,14 +46,9 @@ fn cgroup_directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
         controllers.split(',').any(|name| name == controller).then_some(path)
     })?;
-    let below = Path::new(path).strip_prefix(root).ok()?;
+    let below = Path::new(path).strip_prefix(&mount.source).ok()?;
     let is_visible = below.components().all(|component| component != Component::ParentDir);
-    is_visible.then(|| below.ancestors().map(|ancestor| mount_point.join(ancestor)).collect())
-}
-
-/// Decodes the octal escapes for spaces and backslashes in a path of `mountinfo`.
-fn unescape_mount_path(path: &str) -> PathBuf {
-    path.replace("\\040", " ").replace("\\134", "\\").into()
+    is_visible.then(|| below.ancestors().map(|ancestor| mount.target.join(ancestor)).collect())
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub(crate) mod data_directory;
 pub(crate) mod files;
 pub(crate) mod metrics;
+pub mod mountinfo;
 pub mod rlimit;
 pub(crate) mod small_file;
 pub(crate) mod sockets;

@@ -1,5 +1,6 @@
 //! Finds the bind mounts of a directory in the mount namespaces of all visible processes. Only Linux lists them, in `/proc`.
 
+use rumormill_node::mountinfo::{Mount, parse};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,14 +15,6 @@ pub(crate) struct MountedPath {
     pub(crate) path: PathBuf,
     /// Whether the source has been removed. Something else may have its path now.
     pub(crate) is_deleted: bool,
-}
-
-/// The fields of a line of `/proc/PID/mountinfo`.
-struct Mount<'a> {
-    device: &'a str,
-    /// The source, from the root of its file system.
-    source: String,
-    target: PathBuf,
 }
 
 /// The mount namespace and root directory of a process, which determine its mount table.
@@ -53,7 +46,7 @@ pub(crate) fn find_below(directory: &Path) -> BTreeSet<MountedPath> {
         found.extend(
             parse(&table)
                 .filter(|mount| mount.device == device)
-                .filter_map(|mount| mount.below(&source, &directory)),
+                .filter_map(|mount| path_below(&mount, &source, &directory)),
         );
     }
     found
@@ -67,17 +60,15 @@ fn locate<'a>(directory: &Path, table: &'a str) -> Option<(&'a str, PathBuf)> {
     Some((mount.device, Path::new(&mount.source).join(directory.strip_prefix(&mount.target).ok()?)))
 }
 
-impl Mount<'_> {
-    /// Returns the mounted path if it is below `directory`, whose path from the root of its file system is `source`.
-    fn below(&self, source: &Path, directory: &Path) -> Option<MountedPath> {
-        let deleted = self.source.strip_suffix(DELETED);
-        let path = Path::new(deleted.unwrap_or(&self.source)).strip_prefix(source).ok()?;
-        // A sandbox mounts a path onto itself to change its permissions. A link to that path can still be switched.
-        if deleted.is_none() && self.target == directory.join(path) {
-            return None;
-        }
-        Some(MountedPath { path: path.to_owned(), is_deleted: deleted.is_some() })
+/// Returns the mounted path if it is below `directory`, whose path from the root of its file system is `source`.
+fn path_below(mount: &Mount, source: &Path, directory: &Path) -> Option<MountedPath> {
+    let deleted = mount.source.strip_suffix(DELETED);
+    let path = Path::new(deleted.unwrap_or(&mount.source)).strip_prefix(source).ok()?;
+    // A sandbox mounts a path onto itself to change its permissions. A link to that path can still be switched.
+    if deleted.is_none() && mount.target == directory.join(path) {
+        return None;
     }
+    Some(MountedPath { path: path.to_owned(), is_deleted: deleted.is_some() })
 }
 
 /// Returns `None` for the process of another user, whose table is readable nevertheless.
@@ -89,20 +80,6 @@ fn read_view(process: &Path) -> Option<View> {
 
 fn read_table(process: &Path) -> String {
     String::from_utf8_lossy(&fs::read(process.join("mountinfo")).unwrap_or_default()).into_owned()
-}
-
-fn parse(table: &str) -> impl Iterator<Item = Mount<'_>> {
-    table.lines().filter_map(|line| {
-        let mut fields = line.split(' ').skip(2);
-        let device = fields.next()?;
-        let source = unescape(fields.next()?);
-        let target = unescape(fields.next()?).into();
-        Some(Mount { device, source, target })
-    })
-}
-
-fn unescape(field: &str) -> String {
-    field.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
 }
 
 #[cfg(all(test, unix))]
@@ -117,14 +94,15 @@ mod tests {
         let other =
             "7 6 8:2 /my\\040data/shop/conf//deleted /volume rw\n8 6 8:2 /my\\040data/shops /other rw\n";
         let found: Vec<_> =
-            parse(other).filter_map(|mount| mount.below(&source, Path::new("/srv/shop"))).collect();
+            parse(other).filter_map(|mount| path_below(&mount, &source, Path::new("/srv/shop"))).collect();
         assert_eq!(found, [MountedPath { path: "conf".into(), is_deleted: true }]);
     }
 
     #[test]
     fn mount_onto_itself_is_ignored_unless_its_source_is_deleted() {
-        let is_found =
-            |line| parse(line).any(|mount| mount.below(Path::new("/data"), Path::new("/srv")).is_some());
+        let is_found = |line| {
+            parse(line).any(|mount| path_below(&mount, Path::new("/data"), Path::new("/srv")).is_some())
+        };
         assert!(!is_found("7 6 8:2 /data/.conf.sync/1/files /srv/.conf.sync/1/files ro"));
         assert!(is_found("7 6 8:2 /data/.conf.sync/1/files /srv/conf ro"));
         assert!(is_found("7 6 8:2 /data/conf//deleted /srv/conf ro"));
