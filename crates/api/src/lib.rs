@@ -15,6 +15,8 @@ pub mod chunks;
 pub mod deployments;
 #[doc(hidden)]
 pub mod diff;
+#[doc(hidden)]
+pub mod duration;
 mod facts;
 pub mod held;
 pub mod restores;

@@ -5,6 +5,7 @@ use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
+use rumormill_api::duration;
 use std::io::{self, Write, stdout};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -81,13 +82,7 @@ pub(crate) fn format_age(at_ms: u64) -> String {
 
 /// Formats the age of an event, such as `3 min ago`.
 pub(crate) fn format_age_of(age_ms: u64) -> String {
-    let ago = age_ms / 1_000;
-    match ago {
-        0..60 => format!("{ago} s ago"),
-        60..3_600 => format!("{} min ago", ago / 60),
-        3_600..172_800 => format!("{} h ago", ago / 3_600),
-        _ => format!("{} days ago", ago / 86_400),
-    }
+    format!("{} ago", duration::coarse(age_ms))
 }
 
 /// Returns the style for a member status or service health.

@@ -1,6 +1,7 @@
 //! Warns before the access token of `sync` expires. The process then exits, and no deployment reaches the machine.
 
 use rumormill_agent::tokens::validity_s;
+use rumormill_api::duration;
 use std::future::pending;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
@@ -21,7 +22,7 @@ pub(super) async fn warn_before_expiry(token: Option<&str>) -> ! {
     loop {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         if (warn_at_s..until_s).contains(&now_s) {
-            let remaining = format_time_left(until_s - now_s);
+            let remaining = duration::coarse((until_s - now_s) * 1_000);
             warn!(
                 "the token expires in {remaining}; create a new one with `rumormill token`, and restart `sync` with it"
             );
@@ -29,14 +30,5 @@ pub(super) async fn warn_before_expiry(token: Option<&str>) -> ! {
         }
         let pause_s = if now_s < warn_at_s { (warn_at_s - now_s).min(PAUSE_S_MAX) } else { PAUSE_S_MAX };
         sleep(Duration::from_secs(pause_s)).await;
-    }
-}
-
-fn format_time_left(seconds: u64) -> String {
-    match seconds {
-        ..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} minutes", seconds / 60),
-        _ if seconds < 2 * DAY_S => format!("{} hours", seconds / 3_600),
-        _ => format!("{} days", seconds / DAY_S),
     }
 }

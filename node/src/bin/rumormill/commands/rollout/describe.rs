@@ -2,6 +2,7 @@
 
 use crate::support::connect::preview_value;
 use crate::support::output::{replace_control_characters, table};
+use rumormill_api::duration;
 use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
 use rumormill_node::history::format_time;
 
@@ -101,23 +102,13 @@ fn format_settings(rollout: &RolloutView) -> String {
         text += &format_field("repair", "unhealthy participants must become healthy");
     }
     if let Some(warm_up_ms) = rollout.warm_up_ms {
-        text += &format_field("warm-up", &format_duration(warm_up_ms));
+        text += &format_field("warm-up", &duration::exact(warm_up_ms));
     }
-    text += &format_field("soak", &format_duration(rollout.soak_ms));
-    text += &format_field("deadline", &format_duration(rollout.deadline_ms));
+    text += &format_field("soak", &duration::exact(rollout.soak_ms));
+    text += &format_field("deadline", &duration::exact(rollout.deadline_ms));
     text
 }
 
 fn format_field(name: &str, value: &str) -> String {
     format!("{name:9} {value}\n")
-}
-
-/// Formats a duration as the flags accept it.
-fn format_duration(ms: u64) -> String {
-    for (unit, unit_ms) in [("h", 3_600_000), ("m", 60_000), ("s", 1_000)] {
-        if ms >= unit_ms && ms.is_multiple_of(unit_ms) {
-            return format!("{}{unit}", ms / unit_ms);
-        }
-    }
-    format!("{ms}ms")
 }
