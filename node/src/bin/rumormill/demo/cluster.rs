@@ -1,6 +1,7 @@
 //! The nodes of a demo or benchmark, and API clients for them. The nodes run in this process or as child
 //! processes.
 
+use crate::args::parse::trim_and_unquote;
 use crate::config::DashboardSettings;
 use crate::server::start_error;
 use rumormill_api::demo::{DemoKind, DemoView};
@@ -100,13 +101,20 @@ impl DemoCluster {
     /// Returns the settings of the node at index `at`, without a seed.
     pub(super) fn builder(&self, at: usize) -> NodeBuilder {
         let NodeSpec { name, listen } = &self.specs[at];
-        let builder = Node::builder().name(name.clone()).listen(listen.to_string());
+        let builder = Node::builder().name(name.clone()).cluster(cluster_name()).listen(listen.to_string());
         let builder = self.pages.apply_to(builder.tuning(self.tuning));
         match &self.keys {
             Some(keys) => builder.keys(keys.clone()),
             None => builder.insecure(),
         }
     }
+}
+
+/// Returns the cluster name that the child processes use too, as do the commands that the demo suggests.
+fn cluster_name() -> String {
+    let value = std::env::var("RUMORMILL_CLUSTER").unwrap_or_default();
+    let name = trim_and_unquote(&value);
+    if name.is_empty() { DEFAULT_CLUSTER } else { name }.to_owned()
 }
 
 /// Stops a node once it is no longer a member, as its process would exit.
@@ -119,7 +127,7 @@ pub(super) async fn stop_after_leave(node: NodeHandle) {
 pub(crate) fn client(spec: &NodeSpec, keys: Option<&Keys>) -> Result<Client, ClientError> {
     let client = Client::new(&spec.url())?;
     Ok(match keys {
-        Some(keys) => client.with_keys(keys, DEFAULT_CLUSTER),
+        Some(keys) => client.with_keys(keys, &cluster_name()),
         None => client,
     })
 }
