@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use unicode_width::UnicodeWidthStr;
 
 /// The value, if any, and the origin of every key.
 pub(crate) type Origins = BTreeMap<String, (Option<Value>, String)>;
@@ -15,9 +16,13 @@ pub(crate) fn as_yaml(origins: &Origins) -> String {
         None => format!("# {key}:"),
     };
     let lines: Vec<String> = origins.iter().map(line).collect();
-    let width = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0).min(60);
+    let width = lines.iter().map(|line| line.width()).max().unwrap_or(0).min(60);
     let origins = origins.values().map(|(_, origin)| origin);
-    lines.iter().zip(origins).map(|(line, origin)| format!("{line:width$}  # {origin}\n")).collect()
+    let annotate = |(line, origin): (&String, &String)| {
+        let padding = " ".repeat(width.saturating_sub(line.width()));
+        format!("{line}{padding}  # {origin}\n")
+    };
+    lines.iter().zip(origins).map(annotate).collect()
 }
 
 /// Returns a JSON object that maps each key to its value and origin.
@@ -26,4 +31,16 @@ pub(crate) fn as_json(origins: &Origins) -> Value {
         .iter()
         .map(|(key, (value, origin))| (key.clone(), json!({ "value": value, "origin": origin })))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origins_align_after_wide_characters() {
+        let setting = |key: &str, value| (key.to_owned(), (Some(json!(value)), "default".to_owned()));
+        let origins = Origins::from([setting("a", "日本"), setting("b", "x")]);
+        assert_eq!(as_yaml(&origins), "a: \"日本\"  # default\nb: \"x\"     # default\n");
+    }
 }

@@ -8,6 +8,7 @@ use anyhow::Context;
 use rumormill_api::duration;
 use std::io::{self, Write, stdout};
 use std::time::{SystemTime, UNIX_EPOCH};
+use unicode_width::UnicodeWidthStr;
 
 /// Headings of the columns whose values are coloured.
 const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
@@ -18,7 +19,7 @@ pub(crate) fn is_coloured(stream: &impl RawStream) -> bool {
 }
 
 /// Formats a heading and rows as a table. The rows are sorted in natural order, and each column is as wide as its
-/// widest cell.
+/// widest cell on a terminal.
 pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
     let mut rows = rows.to_vec();
     rows.sort_by_cached_key(|row| row.each_ref().map(|cell| natural_sort_key(cell)));
@@ -43,8 +44,8 @@ pub(crate) fn natural_sort_key(text: &str) -> (Vec<u8>, String) {
 
 fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: bool) -> String {
     let width = |column: usize| {
-        let cells = rows.iter().map(|row| row[column].chars().count());
-        cells.chain([heading[column].chars().count()]).max().unwrap_or(0)
+        let cells = rows.iter().map(|row| row[column].width());
+        cells.chain([heading[column].width()]).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..N).map(width).collect();
     let line = |cells: [&str; N], style: &dyn Fn(usize) -> Style| {
@@ -53,7 +54,7 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
         let mut line = String::new();
         for (column, cell) in cells.iter().enumerate().take(last + 1) {
             let style = if coloured { style(column) } else { Style::new() };
-            let gap = if column == last { 0 } else { widths[column] - cell.chars().count() + 2 };
+            let gap = if column == last { 0 } else { widths[column] - cell.width() + 2 };
             line.push_str(&format!("{style}{cell}{style:#}{:gap$}", ""));
         }
         line.push('\n');
@@ -181,6 +182,15 @@ mod tests {
     fn columns_align() {
         let rows = [["a".to_owned(), "1".to_owned()], ["longer".to_owned(), "22".to_owned()]];
         assert_eq!(format_table(["NAME", "N"], &rows, false), "NAME    N\na       1\nlonger  22\n");
+    }
+
+    #[test]
+    fn wide_and_combining_characters_keep_column_alignment() {
+        let rows = [["日本語", "1"], ["e\u{301}", "2"], ["🦀", "3"]].map(|row| row.map(str::to_owned));
+        assert_eq!(
+            format_table(["KEY", "N"], &rows, false),
+            "KEY     N\n日本語  1\ne\u{301}       2\n🦀      3\n"
+        );
     }
 
     #[test]
