@@ -168,7 +168,7 @@ mod tests {
     const HOURS: Duration = Duration::from_secs(3 * 3_600);
 
     async fn start(name: &str, join: &[String]) -> NodeHandle {
-        let builder = Node::builder().name(name).listen("127.0.0.1:0");
+        let builder = Node::test_builder().name(name);
         join.iter().fold(builder, |builder, url| builder.join(url)).start().await.expect("the node starts")
     }
 

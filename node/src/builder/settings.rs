@@ -46,6 +46,12 @@ impl Node {
     pub fn builder() -> NodeBuilder {
         NodeBuilder::default()
     }
+
+    /// Returns a builder with a free port and the current test's cluster.
+    #[cfg(test)]
+    pub(crate) fn test_builder() -> NodeBuilder {
+        Self::builder().cluster(rumormill_testkit::cluster::cluster_name()).listen("127.0.0.1:0")
+    }
 }
 
 /// The settings of a node that has not started yet.

@@ -282,7 +282,7 @@ mod tests {
 
     #[tokio::test]
     async fn index_rises_if_a_change_during_a_streamed_listing_is_undone() {
-        let node = Node::builder().listen("127.0.0.1:0").start().await.expect("the node starts");
+        let node = Node::test_builder().start().await.expect("the node starts");
         node.ready().await.expect("the node is running");
         for number in 0..5 {
             node.set(&format!("app/{number}"), "x".repeat(60_000)).await.expect("set");

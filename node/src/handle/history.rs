@@ -91,7 +91,7 @@ mod tests {
 
     #[tokio::test]
     async fn purge_removes_the_responses_to_a_survey() {
-        let node = Node::builder().listen("127.0.0.1:0").start().await.unwrap();
+        let node = Node::test_builder().start().await.unwrap();
         node.set("key", 1).await.unwrap();
         node.publish(Service { ttl_ms: Some(3_600_000), ..Service::new("shop") }).await.unwrap();
         node.set_health("shop", Health::Down, "secret").await.unwrap();

@@ -48,7 +48,7 @@ mod tests {
 
     #[tokio::test]
     async fn rollout_without_a_token_id_is_listed_and_continues() {
-        let node = Node::builder().listen("127.0.0.1:0").start().await.unwrap();
+        let node = Node::test_builder().start().await.unwrap();
         node.set("key", 1).await.unwrap();
         let proposal = Proposal {
             key: Key::new("key").unwrap(),

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 
 async fn start() -> NodeHandle {
-    Node::builder().listen("127.0.0.1:0").start().await.expect("the node starts")
+    Node::test_builder().start().await.expect("the node starts")
 }
 
 /// Writes `count` values with the same timestamp.
@@ -68,7 +68,7 @@ async fn exit_reason_distinguishes_shutdown_from_failure() {
 
 #[tokio::test]
 async fn leave_reports_its_status_after_an_immediate_shutdown() {
-    let node = Node::builder().listen("127.0.0.1:0").start().await.unwrap();
+    let node = Node::test_builder().start().await.unwrap();
     let mut leave = std::pin::pin!(node.leave_and_report(false));
     tokio::select! {
         biased;

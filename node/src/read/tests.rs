@@ -13,8 +13,7 @@ use std::time::{Duration, SystemTime};
 
 /// Starts a node, and returns a reader whose token is limited to `a/` and `c/`.
 async fn start() -> ScopedReader {
-    let node =
-        Node::builder().listen("127.0.0.1:0").keys(Key::random()).start().await.expect("the node starts");
+    let node = Node::test_builder().keys(Key::random()).start().await.expect("the node starts");
     let proofs = node.call_driver(|driver| driver.proofs.clone()).await.expect("the node is running");
     let proofs = proofs.expect("the node has a key");
     let claims = Claims::new(Role::Read).scoped(["a/", "c/"]).expect("a valid scope");
@@ -71,7 +70,7 @@ async fn scan_fails_on_a_leaf_that_does_not_mirror_its_keys() {
         "hubs": [format!("ws://{hub_address}")],
     });
     let file = file.to_string().parse().expect("a valid leaf file");
-    let leaf = Node::builder().listen("127.0.0.1:0").leaf(file).start().await.expect("the leaf starts");
+    let leaf = Node::test_builder().leaf(file).start().await.expect("the leaf starts");
     let reader = ScopedReader::unrestricted(&leaf);
 
     let mut scan = KeyScan::new(&reader, reader.select("a/"));

@@ -283,8 +283,7 @@ mod tests {
     /// Starts a node that never commits because of the interval, and returns it with its data directory.
     async fn start(pending_changes_max: usize, is_durable: bool) -> (NodeHandle, TempDir) {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let mut builder =
-            Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).durable(is_durable);
+        let mut builder = Node::test_builder().data_dir(directory.path()).durable(is_durable);
         builder.commit_schedule =
             CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max };
         (builder.start().await.expect("start"), directory)
@@ -393,8 +392,7 @@ mod tests {
         runtime.build().expect("a runtime").block_on(async {
             let directory = tempfile::tempdir().expect("a temporary directory");
             // The history would save a checkpoint each second.
-            let builder =
-                Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).history_bytes_max(0);
+            let builder = Node::test_builder().data_dir(directory.path()).history_bytes_max(0);
             let node = builder.start().await.expect("start");
             node.set("k", 1).await.expect("set");
             node.flush().await.expect("flush");
@@ -412,7 +410,7 @@ mod tests {
     #[tokio::test]
     async fn change_is_committed_a_whole_interval_later() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let builder = Node::builder().listen("127.0.0.1:0").data_dir(directory.path()).durable(false);
+        let builder = Node::test_builder().data_dir(directory.path()).durable(false);
         let node = builder.start().await.expect("start");
         let disk = node.disk().expect("a data directory");
         // A loaded machine can run a commit that was due before the change, so only one of the attempts must be late enough.

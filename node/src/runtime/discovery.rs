@@ -134,8 +134,7 @@ mod tests {
     }
 
     async fn start(name: &str) -> NodeHandle {
-        let mut builder =
-            Node::builder().name(name).listen("127.0.0.1:0").insecure().join("http://seed.test");
+        let mut builder = Node::test_builder().name(name).insecure().join("http://seed.test");
         builder.resolver_override =
             Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("the lock is not poisoned").clone()) }));
         builder.start().await.expect("the node starts")

@@ -15,10 +15,10 @@ use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::record::{self, Record};
 use rumormill_core::{NodeId, Value};
-use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
 use rumormill_node::leaf_uplink::{HubConnection, LeafFile, dial_hub};
 use rumormill_node::{Connector, rlimit};
+use rumormill_testkit::cluster::cluster_name;
 use rumormill_testkit::fixture::Fixture;
 use rumormill_testkit::testing::{Process, free_ports, home, rumormill};
 use rumormill_testkit::usage::{cpu_time, memory_bytes};
@@ -128,7 +128,7 @@ impl SyntheticLeaf {
 
 pub(super) fn client(node: &Process) -> Client {
     let client = Client::new(&node.url).expect("a URL").reusing_connections();
-    client.with_key_file(home().join("rumormill").join("key"), DEFAULT_CLUSTER).expect("the key file exists")
+    client.with_key_file(home().join("rumormill").join("key"), cluster_name()).expect("the key file exists")
 }
 
 /// Starts a node with the default timers.

@@ -11,6 +11,7 @@ mod admission;
 
 use rumormill_core::{NodeId, Status};
 use rumormill_node::{Faults, Node, NodeHandle, rlimit};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,7 +67,7 @@ impl Cluster {
         let existing = self.nodes.len();
         for _ in 0..count {
             self.started_count += 1;
-            let builder = Node::builder().name(format!("n{:03}", self.started_count)).cluster("hundred");
+            let builder = Node::builder().name(format!("n{:03}", self.started_count)).cluster(cluster_name());
             let mut builder = builder.listen("127.0.0.1:0").insecure().faults(self.faults.clone());
             if let Some(seed) = self.nodes.get(self.started_count % existing.max(1)) {
                 builder = builder.join(seed.url());

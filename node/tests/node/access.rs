@@ -3,13 +3,12 @@
 //! Each request carries the headers that a browser would send. A control request from a non-browser client
 //! shows that the rejection has no other cause.
 
-use crate::support::{
-    CLUSTER, Client, Response, all_read, check_problem, cluster, holds, node, request, until,
-};
+use crate::support::{Client, Response, all_read, check_problem, cluster, holds, node, request, until};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
 use rumormill_core::{Codec, Status};
 use rumormill_node::NodeHandle;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::Error;
@@ -202,7 +201,7 @@ async fn listed_origin_is_allowed() {
 #[tokio::test]
 async fn proxied_request_requires_a_cluster_key() {
     let keys = Keys::from(Key::random());
-    let bearer = format!("Bearer {}", keys.token(CLUSTER, Role::Read, Duration::from_secs(60)));
+    let bearer = format!("Bearer {}", keys.token(cluster_name(), Role::Read, Duration::from_secs(60)));
     let without = node("without");
     let with = node("with").keys(keys);
     let headers = [("x-forwarded-for", "192.0.2.7"), ("authorization", &bearer)];

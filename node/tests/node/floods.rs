@@ -1,12 +1,13 @@
 //! Tests that connection floods and slow clients do not lock out other clients.
 
 use crate::connection::{Connection, request_start};
-use crate::support::{CLUSTER, LIMIT, holds, node, request, skip_seconds, until};
+use crate::support::{LIMIT, holds, node, request, skip_seconds, until};
 use rumormill_api::Role;
 use rumormill_core::Status;
 use rumormill_node::http::{CONNECTIONS_MAX, STRANGERS_MAX};
 use rumormill_node::rlimit;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -108,7 +109,7 @@ async fn incomplete_request_body_times_out() {
 async fn rejected_write_keeps_the_connection_or_announces_its_end() {
     let key = Key::random();
     let node = node("a").keys(key.clone()).start().await.expect("the node starts");
-    let token = Keys::from(key).token(CLUSTER, Role::Read, LIMIT * 10);
+    let token = Keys::from(key).token(cluster_name(), Role::Read, LIMIT * 10);
     let connect = async || Connection(TcpStream::connect(node.local_addr()).await.expect("the node listens"));
     for path in ["/api/v1/keys/k", "/api/v1/absent"] {
         let start = request_start("PUT", path, &token) + "content-length: 2\r\n";
@@ -135,7 +136,7 @@ async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     rlimit::raise_limit();
     let key = Key::random();
     let target = node("besieged").keys(key.clone()).start().await.expect("the node starts");
-    let token = Keys::from(key.clone()).token(CLUSTER, Role::Metrics, LIMIT);
+    let token = Keys::from(key.clone()).token(cluster_name(), Role::Metrics, LIMIT);
     let request =
         format!("GET /metrics HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n");
     // Connect concurrently, because the node closes idle connections and would free capacity over time.

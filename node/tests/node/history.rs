@@ -19,9 +19,7 @@ fn directory(test: &str) -> PathBuf {
 
 /// Starts a node with a data directory below `directory`.
 async fn start(name: &str, directory: &Path, seed: Option<&NodeHandle>) -> NodeHandle {
-    // The stored addresses of the peers are outdated after a restart, and may belong to the nodes of other tests.
-    let cluster = directory.file_name().expect("a name").to_string_lossy();
-    let builder = node(name).cluster(cluster).data_dir(directory.join(name));
+    let builder = node(name).data_dir(directory.join(name));
     let node = seed.into_iter().fold(builder, |builder, seed| builder.join(seed.url())).start().await;
     node.expect("the node starts")
 }

@@ -1,3 +1,4 @@
+use crate::support::plain_node;
 use crate::support::{
     all_read, check_problem, cluster, metric, node, node_with_default_key, quick, request, skip_seconds,
 };
@@ -6,7 +7,7 @@ use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::{Status, Strategy, Tuning};
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::trust::Key;
-use rumormill_node::{Node, NodeBuilder, StartError};
+use rumormill_node::{NodeBuilder, StartError};
 use rumormill_testkit::testing::free_ports;
 use serde_json::{Value, json};
 use std::io::ErrorKind;
@@ -259,7 +260,7 @@ async fn metrics_reflect_writes_and_membership() {
 async fn port_in_use_or_invalid_settings_fail_startup() {
     let taken = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let listen = taken.local_addr().expect("bound").to_string();
-    match Node::builder().listen(&listen).start().await {
+    match plain_node().listen(&listen).start().await {
         Err(StartError::Listen { listen: named, source }) => {
             assert_eq!((named, source.kind()), (listen, ErrorKind::AddrInUse));
         }

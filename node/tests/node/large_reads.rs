@@ -1,9 +1,10 @@
 //! Tests that large results are complete, and are sent in pages of a bounded size.
 
 use crate::connection::Server;
-use crate::support::{CLUSTER, Client as Socket, node, until};
+use crate::support::{Client as Socket, node, until};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
 use rumormill_node::{Instance, Service};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ async fn fill(server: &Server, count: usize, value_bytes: usize) -> Vec<String> 
 
 /// Returns the body of a response, and checks the size of its chunks.
 async fn read(server: &Server, path: &str) -> Value {
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut connection = server.connect(path).await;
     let head = connection.start_get(path, &token).await;
     assert_eq!(head.status(), Some(200));
@@ -86,7 +87,7 @@ async fn receive_entries(socket: &mut Socket, count: usize) {
 async fn observer_receives_snapshots_and_updates_in_pages() {
     let server = Server::start().await;
     fill(&server, 20, LARGE_VALUE_BYTES).await;
-    let offered = format!("{OBSERVE_SUBPROTOCOL}, {}", server.keys.token(CLUSTER, Role::Read, HOUR));
+    let offered = format!("{OBSERVE_SUBPROTOCOL}, {}", server.keys.token(cluster_name(), Role::Read, HOUR));
     let mut socket = Socket::connect(&server.node, "/observe", &offered).await;
     receive_entries(&mut socket, 20).await;
     fill(&server, 20, LARGE_VALUE_BYTES + 1).await;
@@ -125,7 +126,7 @@ async fn server_with_large_set() -> Server {
 async fn unread_large_responses_exhaust_only_the_budget_of_their_token() {
     const PATH: &str = "/api/v1/sets/large";
     let server = server_with_large_set().await;
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut unread = Vec::new();
     for _ in 0..3 {
         let mut connection = server.connect(PATH).await;
@@ -136,7 +137,7 @@ async fn unread_large_responses_exhaust_only_the_budget_of_their_token() {
     assert_eq!(status(PATH, &token).await, Some(503));
     assert_eq!(status("/v1/kv/large", &token).await, Some(429));
     assert_eq!(status("/api/v1/keys/small", &token).await, Some(200));
-    let other_token = server.keys.token(CLUSTER, Role::Read, 2 * HOUR);
+    let other_token = server.keys.token(cluster_name(), Role::Read, 2 * HOUR);
     assert_eq!(status(PATH, &other_token).await, Some(200));
 
     drop(unread);
@@ -147,7 +148,7 @@ async fn unread_large_responses_exhaust_only_the_budget_of_their_token() {
 async fn listings_that_wait_for_the_memory_of_a_large_set_are_complete() {
     const PATH: &str = "/api/v1/keys";
     let server = server_with_large_set().await;
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let list = async |_| {
         let mut connection = server.connect(PATH).await;
         let head = connection.start_get(PATH, &token).await;

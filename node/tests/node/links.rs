@@ -1,4 +1,4 @@
-use crate::support::{CLUSTER, Client, holds, metric, node, request, until};
+use crate::support::{Client, holds, metric, node, request, until};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -7,6 +7,7 @@ use rumormill_core::wire::{
 };
 use rumormill_core::{Codec, Generation, Incarnation, NodeId, State, Status, Store, Tuning};
 use rumormill_node::NodeHandle;
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
@@ -20,7 +21,7 @@ async fn start() -> NodeHandle {
 fn hello() -> Hello {
     Hello {
         version: VERSION,
-        cluster: CLUSTER.to_owned(),
+        cluster: cluster_name().to_owned(),
         oldest: VERSION,
         features: 0,
         node: NodeId::new("stranger").expect("a valid name"),
@@ -252,10 +253,10 @@ async fn raw_json_client_can_join_and_sync() {
     let node = start().await;
     node.set("colour", "blue").await.expect("set");
     let mut client = Client::gossip(&node, Codec::Json).await;
-    let hello = json!({ "version": VERSION, "oldest": VERSION, "features": 0, "cluster": CLUSTER, "node": "by-hand", "generation": 7, "incarnation": 7, "address": null });
+    let hello = json!({ "version": VERSION, "oldest": VERSION, "features": 0, "cluster": cluster_name(), "node": "by-hand", "generation": 7, "incarnation": 7, "address": null });
     client.text(&hello.to_string()).await;
     let theirs = client.json().await;
-    assert_eq!((&theirs["node"], &theirs["cluster"]), (&json!("target"), &json!(CLUSTER)));
+    assert_eq!((&theirs["node"], &theirs["cluster"]), (&json!("target"), &json!(cluster_name())));
 
     client.text(r#"{"number": 1, "message": "survey"}"#).await;
     let report = client.json_where(|frame| frame["message"].get("report").cloned()).await;

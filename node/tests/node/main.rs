@@ -1,5 +1,5 @@
-//! Tests of nodes. Each test starts its own nodes on free loopback ports, and waits for conditions rather than for fixed
-//! times. A test that needs only handles can use a test cluster and a paused clock instead.
+//! Tests of nodes. Each test starts its own nodes, on free loopback ports and with its own cluster name, and waits for
+//! conditions rather than for fixed times. A test that needs only handles can use a test cluster and a paused clock instead.
 
 #![cfg_attr(not(target_os = "linux"), allow(unused_imports, reason = "only Linux compiles all tests"))]
 
@@ -65,5 +65,7 @@ mod monitoring;
 mod released;
 /// A test client for keep-alive connections.
 mod connection;
+/// The separation of the tests' clusters.
+mod isolation;
 /// Shared test helpers.
 mod support;

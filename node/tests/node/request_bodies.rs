@@ -1,6 +1,6 @@
 use crate::connection::{Server, request_start};
-use crate::support::CLUSTER;
 use rumormill_api::Role;
+use rumormill_testkit::cluster::cluster_name;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::time::sleep;
@@ -8,7 +8,7 @@ use tokio::time::sleep;
 const PATHS: [&str; 2] = ["/api/v1/keys/a", "/v1/kv/a"];
 
 fn put_headers(server: &Server, path: &str, role: Role, length: u64) -> String {
-    let token = server.keys.token(CLUSTER, role, Duration::from_secs(600));
+    let token = server.keys.token(cluster_name(), role, Duration::from_secs(600));
     request_start("PUT", path, &token)
         + &format!("content-type: application/json\r\ncontent-length: {length}\r\n")
 }

@@ -1,9 +1,9 @@
 //! Tests that a token that has reached a limit does not lock out other tokens.
 
 use crate::connection::Server;
-use crate::support::CLUSTER;
 use rumormill_api::Role;
 use rumormill_node::rlimit;
+use rumormill_testkit::cluster::cluster_name;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -13,7 +13,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 async fn exhaust_connections(path: &str, refusal: u16) -> usize {
     rlimit::raise_limit();
     let server = Server::start().await;
-    let greedy = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let greedy = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut open = Vec::new();
     loop {
         let mut connection = server.connect(path).await;
@@ -24,7 +24,7 @@ async fn exhaust_connections(path: &str, refusal: u16) -> usize {
         assert_eq!(status, Some(200));
         open.push(connection);
     }
-    let other = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let other = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut connection = server.connect(path).await;
     assert_eq!(connection.start_get(path, &other).await.status(), Some(200));
     open.len()

@@ -5,6 +5,7 @@ use rumormill_api::Problem;
 use rumormill_core::{Codec, Duration, NodeId, Status, Tuning};
 use rumormill_node::testing::Cluster;
 use rumormill_node::{Node, NodeBuilder, NodeHandle};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time;
@@ -19,8 +20,6 @@ pub(crate) use rumormill_testkit::testing::LIMIT;
 
 /// Polling interval for conditions.
 const PAUSE: time::Duration = time::Duration::from_millis(10);
-
-pub(crate) const CLUSTER: &str = "test";
 
 /// Returns a tuning with ten rounds per second, so that failures are detected quickly.
 pub(crate) fn quick() -> Tuning {
@@ -37,7 +36,12 @@ pub(crate) fn node(name: &str) -> NodeBuilder {
 }
 
 pub(crate) fn node_with_default_key(name: &str) -> NodeBuilder {
-    Node::builder().name(name).cluster(CLUSTER).listen("127.0.0.1:0").tuning(quick())
+    plain_node().name(name).tuning(quick())
+}
+
+/// Returns the default settings, but with a free port and the current test's cluster.
+pub(crate) fn plain_node() -> NodeBuilder {
+    Node::builder().cluster(cluster_name()).listen("127.0.0.1:0")
 }
 
 /// Starts nodes named n01, n02, … with the first as their seed, and waits until all of them know each other.

@@ -1,10 +1,11 @@
 use crate::connection::Server;
-use crate::support::{CLUSTER, Client as Socket, check_problem, node, request, until};
+use crate::support::{Client as Socket, check_problem, node, request, until};
 use futures_util::{SinkExt, StreamExt};
 use rumormill_api::InstanceBody;
 use rumormill_node::client::Client;
 use rumormill_node::trust::{Key, Keys};
 use rumormill_node::{NodeHandle, StartError};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -55,7 +56,7 @@ async fn client_of_the_tunnel_is_not_local() {
         Server::start_from(node("a").tunnel(true).check_network("client".parse().expect("valid"))).await;
     let body = json!({ "name": "shop", "checks": [{ "tcp": server.node.local_addr().to_string() }] });
     let body: InstanceBody = serde_json::from_value(body).expect("a valid registration");
-    let client = |url: &str| Client::new(url).expect("a URL").with_keys(&server.keys, CLUSTER);
+    let client = |url: &str| Client::new(url).expect("a URL").with_keys(&server.keys, cluster_name());
     let error =
         client(&forward_through_tunnel(&server.node).await).register(&body).await.expect_err("a refusal");
     assert!(error.to_string().contains("check_networks"), "{error}");

@@ -2,7 +2,7 @@
 
 use crate::connection::{Connection, Server};
 use crate::support::{
-    CLUSTER, Client as Socket, check_problem, metric, node, request, skip_seconds, until, with_stopped_clock,
+    Client as Socket, check_problem, metric, node, request, skip_seconds, until, with_stopped_clock,
 };
 use crate::trust::scopes::{INSIDE, populate, scoped_token};
 use futures_util::StreamExt;
@@ -10,6 +10,7 @@ use rumormill_api::Role;
 use rumormill_core::{CloseCode, Instance};
 use rumormill_node::client::Client;
 use rumormill_node::{NodeHandle, Service, rlimit};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -164,7 +165,7 @@ async fn service_watch_explains_an_invalid_request() {
 #[tokio::test]
 async fn watch_requires_a_read_token_or_an_allowed_origin() {
     let server = Server::start().await;
-    let metrics_token = server.keys.token(CLUSTER, Role::Metrics, HOUR);
+    let metrics_token = server.keys.token(cluster_name(), Role::Metrics, HOUR);
     let keyless = start().await;
     for path in PATHS {
         assert_eq!(open_with_token(&server.node, path, "none").await.err(), Some(Some(401)));
@@ -178,14 +179,14 @@ async fn watch_requires_a_read_token_or_an_allowed_origin() {
 async fn sockets_share_the_watch_limit_until_they_close() {
     rlimit::raise_limit();
     let server = Server::start().await;
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut sockets = Vec::new();
     for path in PATHS.iter().cycle().take(384) {
         sockets.push(open_with_token(&server.node, path, &token).await.expect("a watch"));
     }
     assert_eq!(open_with_token(&server.node, "watch", &token).await.err(), Some(Some(503)));
     assert_eq!(server.connect("/").await.start_get("/api/v1/watch", &token).await.status(), Some(503));
-    let other = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let other = server.keys.token(cluster_name(), Role::Read, HOUR);
     open_with_token(&server.node, "watch", &other).await.expect("the reserve admits another token");
     sockets.pop();
     until("a free slot", async || open_with_token(&server.node, "watch", &token).await.ok()).await;
@@ -275,7 +276,7 @@ async fn idle_watch_sends_the_requested_heartbeats() {
 #[tokio::test]
 async fn expired_token_ends_a_watch_with_a_close_frame() {
     let server = Server::start().await;
-    let token = server.keys.token(CLUSTER, Role::Read, Duration::from_secs(4));
+    let token = server.keys.token(cluster_name(), Role::Read, Duration::from_secs(4));
     let mut socket = open_with_token(&server.node, "watch", &token).await.expect("a watch");
     let (_, reason) = socket.closed().await;
     assert!(reason.contains("expired"), "{reason}");
@@ -284,7 +285,7 @@ async fn expired_token_ends_a_watch_with_a_close_frame() {
 #[tokio::test]
 async fn subprotocol_token_wins_over_a_foreign_bearer_and_is_never_repeated() {
     let server = Server::start().await;
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let foreign = [("authorization", "Bearer issued-by-a-proxy")];
     let connect =
         async |offered: &str| Socket::try_connect(&server.node, "/api/v1/watch", offered, &foreign).await;

@@ -12,6 +12,7 @@ mod guard;
 mod demo;
 mod ports;
 mod wait;
+pub mod cluster;
 pub mod http;
 pub mod kubernetes;
 #[cfg(unix)]

@@ -1,15 +1,18 @@
-//! Runs the binary under test. These functions panic on failure, and start nodes with short intervals.
+//! Runs the binary under test. These functions panic on failure, and start nodes with short intervals. All
+//! commands and nodes belong to the cluster of the current test; see [`crate::cluster`].
 
 use crate::binary::Binary;
+use crate::cluster::{cluster_name, set_cluster};
 use crate::ports::{consecutive_ports, loopback};
 use crate::wait::wait_at_most;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::env;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 pub use crate::child::Running;
@@ -57,9 +60,22 @@ fn profile_directory() -> PathBuf {
 
 /// Returns a command that runs the binary with the cluster key in [`home`].
 pub fn rumormill(arguments: &[&str]) -> Command {
-    let mut command = BINARY.command();
+    let mut command = configure(Command::new(BINARY.path()));
     command.args(arguments);
     command
+}
+
+fn configure(mut command: Command) -> Command {
+    set_cluster(&mut command);
+    BINARY.configure(command)
+}
+
+/// Returns a token with the role `write` for the current test's cluster. Only the first call runs the binary.
+pub fn write_token() -> String {
+    static TOKENS: Mutex<BTreeMap<&str, String>> = Mutex::new(BTreeMap::new());
+    let mut tokens = TOKENS.lock().unwrap_or_else(PoisonError::into_inner);
+    let create = || succeeds(&["token", "--role", "write"]).trim().to_owned();
+    tokens.entry(cluster_name()).or_insert_with(create).clone()
 }
 
 /// Returns a configuration directory that contains a cluster key, as after `rumormill keygen`. Most tests
@@ -73,7 +89,7 @@ pub fn home() -> &'static Path {
 pub fn shell_command() -> Command {
     let directory = BINARY.path().parent().expect("the binary is in a directory").display();
     let inherited = env::var("PATH").expect("PATH is set");
-    let mut command = BINARY.configure(Command::new("sh"));
+    let mut command = configure(Command::new("sh"));
     command.env("PATH", format!("{directory}:{inherited}:/usr/sbin"));
     command
 }
@@ -81,7 +97,7 @@ pub fn shell_command() -> Command {
 /// Returns a command that runs the binary with this limit of open files.
 #[cfg(unix)]
 pub fn with_files(limit: u32) -> Command {
-    let mut command = BINARY.configure(Command::new("sh"));
+    let mut command = configure(Command::new("sh"));
     let script = format!("ulimit -n {limit} && exec \"$@\"");
     command.args(["-c", &script, "sh"]).arg(program());
     command
@@ -169,6 +185,7 @@ impl Process {
 
     /// Starts a node with `command`, which must accept the binary's arguments.
     pub fn start_by(mut command: Command, name: &str, listen: &str, flags: &[&str]) -> Self {
+        set_cluster(&mut command);
         command.args(["run", "--name", name, "--listen", listen, "--log-format", "json"]);
         command.args(["--interval-ms", "100", "--probe-ms", "300"]);
         Self::spawn_and_read_url(command.args(flags)).expect("the node starts")

@@ -123,8 +123,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn large_reply_is_built_only_after_an_earlier_one_is_sent() {
         let id = |name| NodeId::new(name).expect("a valid name");
-        let node =
-            crate::Node::builder().name("own").listen("127.0.0.1:0").start().await.expect("the node starts");
+        let node = crate::Node::test_builder().name("own").start().await.expect("the node starts");
         for (member, limit) in [("own", LOCAL_REPLIES_MAX), ("other", REMOTE_REPLIES_MAX)] {
             let mut queries = PendingQueries::new(ScopedReader::unrestricted(&node));
             for number in 0..64 {

@@ -375,7 +375,7 @@ mod tests {
 
     #[tokio::test]
     async fn unresponsive_observer_is_disconnected() {
-        let node = Node::builder().listen("127.0.0.1:0").insecure().start().await.expect("the node starts");
+        let node = Node::test_builder().insecure().start().await.expect("the node starts");
         let mut request =
             format!("ws://{}{OBSERVE_PATH}", node.local_addr()).into_client_request().expect("a URL");
         let spoken = OBSERVE_SUBPROTOCOL.parse().expect("a header's value");

@@ -1,6 +1,7 @@
 #[cfg(unix)]
 use super::signal;
 use super::{Process, fails, rumormill, succeeds, text, until};
+use rumormill_testkit::cluster::cluster_name;
 #[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -70,11 +71,15 @@ fn print_config_shows_values_and_origins() {
 #[test]
 #[cfg(unix)]
 fn sighup_reloads_the_configuration() {
-    let file = File::new("fanout: 2\n");
-    let node = Process::start("reloaded", "127.0.0.1:0", &["--config", file.path()]);
+    let cluster = cluster_name();
+    let file = File::new(&format!("fanout: 2\ncluster: {cluster}\n"));
+    let mut command = rumormill(&[]);
+    // The variable would override the file.
+    command.env_remove("RUMORMILL_CLUSTER");
+    let node = Process::start_by(command, "reloaded", "127.0.0.1:0", &["--config", file.path()]);
     let fanout = || node.request(&["status"])["tuning"]["fanout"].as_u64();
     assert_eq!(fanout(), Some(2));
-    file.write("fanout: 3\nlog: debug\n");
+    file.write(&format!("fanout: 3\nlog: debug\ncluster: {cluster}\n"));
     signal(Signal::HUP, node.running.0.id());
     until("the new fanout", || (fanout() == Some(3)).then_some(()));
     let config = || http_request(&node.url, "GET", "/api/v1/config", "");
@@ -106,7 +111,7 @@ fn sighup_reloads_the_configuration() {
     signal(Signal::HUP, node.running.0.id());
     until("the fanout of the file", || (fanout() == Some(2)).then_some(()));
     until("the warning about the cluster name", || node.logged("take effect only after a restart"));
-    assert_eq!(node.request(&["status"])["cluster"], "rumormill", "that needs a restart");
+    assert_eq!(node.request(&["status"])["cluster"], cluster, "that needs a restart");
 }
 
 #[test]

@@ -1,4 +1,5 @@
 use super::{Process, Running, data_directory, free_ports, probe, rumormill, text, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use rumormill_testkit::use_defaults_in;
 use std::fs;
 use std::path::PathBuf;
@@ -11,6 +12,8 @@ struct User {
 
 impl User {
     fn new(name: &str) -> Self {
+        // The user has a separate cluster key.
+        use_default_cluster();
         let home = data_directory(&format!("defaults-{name}"));
         fs::create_dir_all(&home).expect("create the directory");
         Self { home }

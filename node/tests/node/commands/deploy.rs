@@ -4,6 +4,7 @@
 use super::operations::code;
 use super::{Process, Running, data_directory, free_ports, home, output, rumormill, succeeds, text, until};
 use crate::trust::certificates::{Authority, in_days};
+use rumormill_testkit::cluster::{cluster_name, use_default_cluster};
 use rumormill_testkit::kubernetes;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ fn words(command: &str) -> Vec<&str> {
 fn in_container(words: &[&str], environment: &Environment) -> Command {
     assert_eq!(words[0], "rumormill");
     let mut command = rumormill(&words[1..]);
-    command.env_remove("RUMORMILL_IN_MEMORY").envs(environment);
+    command.env_remove("RUMORMILL_IN_MEMORY").envs(environment).env("RUMORMILL_CLUSTER", cluster_name());
     command
 }
 
@@ -181,7 +182,8 @@ fn kubernetes_pods_form_a_ready_cluster() {
         let listed = node.output(&["rumormill", "keys", "--url", &url, "--token", &token, "--ca-file", &ca]);
         assert!(listed.status.success(), "{}", text(&listed.stderr));
         let pod = &node.environment["RUMORMILL_NAME"];
-        let data = Path::new(&node.environment["STATE_DIRECTORY"]).join(format!("rumormill/node-{pod}"));
+        let data =
+            Path::new(&node.environment["STATE_DIRECTORY"]).join(format!("{}/node-{pod}", cluster_name()));
         assert!(data.join("state.redb").exists(), "{}", data.display());
     }
 }
@@ -297,6 +299,7 @@ fn systemd_reload_signals_the_node_only_if_the_configuration_is_valid() {
 
 #[test]
 fn example_configuration_uses_existing_settings() {
+    use_default_cluster();
     let is_setting = |line: &str| line.split_once(": ").is_some_and(|(key, _)| !key.contains([' ', '#']));
     let shown =
         NODE.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).filter(|line| is_setting(line));

@@ -1,6 +1,7 @@
 use super::{Process, client, data_directory, fails, free_ports, kill, output, succeeds, text, until};
+use crate::support::plain_node;
 use axum::http::Method;
-use rumormill_node::Node;
+use rumormill_testkit::cluster::{cluster_name, in_same_cluster};
 use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
@@ -11,7 +12,7 @@ use std::thread;
 #[tokio::test]
 async fn unnamed_node_takes_the_name_stored_in_its_data() {
     let path = data_directory("unnamed");
-    let builder = || Node::builder().listen("127.0.0.1:0").data_dir(&path);
+    let builder = || plain_node().data_dir(&path);
     let node = builder().name("first").start().await.expect("an empty directory");
     node.set("k", 1).await.expect("a register");
     node.shutdown().await;
@@ -74,7 +75,7 @@ fn durable_writes_survive_killing_all_nodes() {
             .map(|node| {
                 let url = node.url.clone();
                 let acknowledged = acknowledged.clone();
-                thread::spawn(move || write_until_node_exits(&url, round, &acknowledged))
+                thread::spawn(in_same_cluster(move || write_until_node_exits(&url, round, &acknowledged)))
             })
             .collect();
         let before = acknowledged.lock().expect("no writer panics").keys.len();
@@ -152,7 +153,8 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
     let mut node = node;
     super::terminate(&node.running.0);
     until("the node to exit", || node.running.0.try_wait().expect("waitable"));
-    fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of cluster 'rumormill'; start with these names"]);
+    let advice = format!("node 'a' of cluster '{}'; start with these names", cluster_name());
+    fails(&[&run[..], &["b"]].concat(), 1, &[&advice]);
     let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     assert_eq!(node.request(&["get", "colour"])["value"], "blue");
 }

@@ -4,12 +4,13 @@ use super::operations::code;
 use super::{Process, fails, home, rumormill, succeeds, until};
 #[cfg(unix)]
 use super::{signal, terminate};
+use crate::support::plain_node;
 use crate::support::{self, Response, check_problem, metric, request};
 use rumormill_api::Role;
 use rumormill_core::{LimiterConfig, Tuning};
-use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::trust::{Claims, Keys, file};
-use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
+use rumormill_node::{ChangeError, Condition, Faults, NodeBuilder, NodeHandle, SyncState};
+use rumormill_testkit::cluster::{cluster_name, in_same_cluster};
 use rumormill_testkit::testing::is_nightly;
 #[cfg(unix)]
 use rustix::process::Signal;
@@ -32,7 +33,7 @@ fn keys() -> Keys {
 }
 
 fn token(role: Role) -> String {
-    keys().token(DEFAULT_CLUSTER, role, Duration::from_secs(3_600))
+    keys().token(cluster_name(), role, Duration::from_secs(3_600))
 }
 
 fn write_file(name: &str, content: &str) -> String {
@@ -64,7 +65,7 @@ impl StalledSync {
         let revoked = token(Role::Write);
         let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 20, reserve: 2 };
         let builder = |name| {
-            let builder = Node::builder().name(name).listen("127.0.0.1:0").insecure().faults(faults.clone());
+            let builder = plain_node().name(name).insecure().faults(faults.clone());
             configure(builder.tuning(Tuning { limiter, ..support::quick() }))
         };
         let source = builder("source").start().await.expect("the node starts");
@@ -139,7 +140,7 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
 async fn sync_progress_is_hidden_from_scoped_and_anonymous_clients() {
     let StalledSync { source: _source, node, .. } = StalledSync::start(|builder| builder.keys(keys())).await;
     let claims = Claims::new(Role::Read).scoped(["k0"]).expect("a valid scope");
-    let scoped = keys().token_with(DEFAULT_CLUSTER, &claims, Duration::from_secs(3_600));
+    let scoped = keys().token_with(cluster_name(), &claims, Duration::from_secs(3_600));
     let unscoped = token(Role::Read);
     let mut redacted = vec![request(&node, "GET", "/readyz", &[], "").await];
     for path in ["/readyz", "/api/v1/status", "/api/v1/keys/k00"] {
@@ -213,7 +214,9 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
         std::thread::scope(|scope| {
             for command in commands {
                 let arguments = [command, &["--url", &url]].concat();
-                scope.spawn(move || fails(&arguments, 1, &["the node is incomplete", "accept-loss"]));
+                scope.spawn(in_same_cluster(move || {
+                    fails(&arguments, 1, &["the node is incomplete", "accept-loss"])
+                }));
             }
         });
     });

@@ -1,5 +1,6 @@
 use super::fixture::Fixture;
 use super::{Process, data_directory, free_ports, probe, until};
+use rumormill_testkit::cluster::in_same_cluster;
 
 const DEFAULTS: &str = "{\"key\":\"mode\",\"kind\":\"register\",\"value\":\"default\"}\n";
 
@@ -37,7 +38,7 @@ fn node_whose_seed_is_down_reports_nothing_as_absent() {
                 let script = format!("rumormill {command}");
                 let fixture = &fixture;
                 let seed = &peer_address;
-                scope.spawn(move || fixture.fails(&script, 1, seed));
+                scope.spawn(in_same_cluster(move || fixture.fails(&script, 1, seed)));
             }
         });
     }
@@ -77,14 +78,14 @@ fn accept_loss_and_a_forced_restore_end_the_wait_across_restarts() {
         for (name, command) in
             [("lone-accepted", "accept-loss"), ("lone-forced", "restore defaults.jsonl --force")]
         {
-            scope.spawn(move || {
+            scope.spawn(in_same_cluster(move || {
                 let (mut fixture, _) = start_before_its_peer(name, "");
                 fixture.run(&format!("rumormill {command}"));
                 fixture.fails("rumormill get missing", 3, "does not exist");
                 fixture.restart_node();
                 assert_eq!(fixture.node.request(&["status"])["sync"].get("awaits_seed"), None);
                 wait_until_ready(&fixture);
-            });
+            }));
         }
     });
 }

@@ -106,9 +106,9 @@ mod held;
 
 pub(super) use rumormill_testkit::testing::*;
 
-use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
 use rumormill_node::trust::file;
+use rumormill_testkit::cluster::cluster_name;
 use rumormill_testkit::fixture;
 use std::io::{Write, read_to_string};
 use std::net::TcpStream;
@@ -116,7 +116,7 @@ use std::net::TcpStream;
 /// Returns a client that has the cluster key of the nodes.
 pub(super) fn client(url: &str) -> Client {
     let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
-    Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
+    Client::new(url).expect("a node's URL").with_keys(&keys, cluster_name())
 }
 
 /// Returns the whole HTTP response to a request without credentials.

@@ -1,7 +1,9 @@
 use super::fixture::Fixture;
+use rumormill_testkit::cluster::use_default_cluster;
 
 /// Returns a node of the cluster `prod`, with its own cluster key in the file `key`. `local.yaml` describes it.
 fn named_cluster(name: &str) -> Fixture {
+    use_default_cluster();
     let mut fixture = Fixture::new(name, "");
     let settings = "cluster: prod\nkey_file: key\n";
     fixture.write("node.yaml", settings);

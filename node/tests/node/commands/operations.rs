@@ -13,6 +13,7 @@ use super::{shell_command, signal, terminate, with_files};
 use crate::keep_alive::Connection;
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
+use rumormill_testkit::cluster::{cluster_name, in_same_cluster, use_default_cluster};
 use rumormill_testkit::testing::{LIMIT, until_within};
 #[cfg(target_os = "linux")]
 use rumormill_testkit::usage::memory_bytes;
@@ -287,12 +288,12 @@ fn watch_resumes_after_node_restart() {
         serde_json::from_str(&line).expect("JSON lines")
     };
     // The watch starts at an unknown time, so keep writing until the node stops.
-    let written = thread::spawn({
+    let written = thread::spawn(in_same_cluster({
         let url = node.url.clone();
         move || {
             (0..).find(|count| !output(&["set", "app/n", &count.to_string(), "--url", &url]).status.success())
         }
-    });
+    }));
     for _ in 0..3 {
         assert_eq!(next()["entry"]["key"], "app/n");
     }
@@ -327,11 +328,11 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
     // The watch starts at an unknown time, so keep writing until it reports a change.
     let is_seen = AtomicBool::new(false);
     thread::scope(|scope| {
-        scope.spawn(|| {
+        scope.spawn(in_same_cluster(|| {
             while !is_seen.load(Ordering::Relaxed) {
                 silent.request(&["set", "k", "before"]);
             }
-        });
+        }));
         changes.next().expect("a change").expect("valid UTF-8");
         is_seen.store(true, Ordering::Relaxed);
     });
@@ -365,6 +366,7 @@ fn values_may_start_with_hyphen_and_exit_codes_identify_errors() {
 /// See cloudfoundry/multiapps-cli-plugin PR 111 and kurrent-io/KurrentDB #5353.
 #[test]
 fn empty_and_unrelated_environment_variables_are_ignored() {
+    use_default_cluster();
     let node = Process::start("asked", "127.0.0.1:0", &[]);
     for name in ["TOKEN", "URL", "CONFIG", "KEY_FILE", "INSECURE", "CLUSTER"] {
         let mut command = rumormill(&["status", "--json"]);
@@ -520,8 +522,9 @@ fn watch_exits_when_stdout_is_closed() {
 fn node_exits_when_its_terminal_closes() {
     let listen = free_ports(1);
     let run = format!(
-        "exec '{}' run --insecure --in-memory --name seen --listen {listen}",
-        env!("CARGO_BIN_EXE_rumormill")
+        "exec '{}' run --insecure --in-memory --name seen --listen {listen} --cluster {}",
+        env!("CARGO_BIN_EXE_rumormill"),
+        cluster_name()
     );
     let mut terminal = Command::new("script");
     rumormill_testkit::remove_inherited_settings(&mut terminal);

@@ -1,11 +1,12 @@
 use super::{Agent, check_error, column};
-use crate::support::{CLUSTER, node, node_with_default_key};
+use crate::support::{node, node_with_default_key};
 use crate::trust::certificates::{Authority, in_days};
 use crate::trust::tls::provider;
 use rumormill_api::Role;
 use rumormill_node::StartError;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -37,8 +38,8 @@ async fn with_key() -> (Agent, Keys) {
 #[tokio::test]
 async fn reads_need_the_read_role_and_writes_the_write_role() {
     let (agent, keys) = with_key().await;
-    let foreign = Keys::from(Key::random()).token(CLUSTER, Role::Admin, HOUR);
-    let tokens = Role::ALL.map(|role| (Some(role), keys.token(CLUSTER, role, HOUR)));
+    let foreign = Keys::from(Key::random()).token(cluster_name(), Role::Admin, HOUR);
+    let tokens = Role::ALL.map(|role| (Some(role), keys.token(cluster_name(), role, HOUR)));
     let invalid = [String::new(), "nonsense".to_owned(), foreign].map(|token| (None, token));
     let body = json!({ "Name": "web", "Check": { "TTL": "1h" } }).to_string();
     for (role, token) in invalid.into_iter().chain(tokens) {
@@ -62,7 +63,7 @@ async fn reads_need_the_read_role_and_writes_the_write_role() {
 #[tokio::test]
 async fn token_header_takes_precedence_over_bearer_and_parameter() {
     let (agent, keys) = with_key().await;
-    let valid = keys.token(CLUSTER, Role::Read, HOUR);
+    let valid = keys.token(cluster_name(), Role::Read, HOUR);
     let valid = valid.as_str();
     let bearer = format!("Bearer {valid}");
     for (header, authorization, parameter, status) in [
@@ -82,13 +83,14 @@ async fn token_header_takes_precedence_over_bearer_and_parameter() {
 #[tokio::test]
 async fn blocked_request_ends_when_its_token_is_revoked_or_expires() {
     let (agent, keys) = with_key().await;
-    let token = keys.token(CLUSTER, Role::Read, HOUR);
+    let token = keys.token(cluster_name(), Role::Read, HOUR);
     let query = agent.with_token(&token).start_blocking_query("kv/k").await;
     agent.node.revoke(&token.parse().expect("a token")).await.expect("the node is running");
     check_error(&query.await.expect("a response"), 403, "revoked");
 
-    let index = super::index(&agent.with_token(&keys.token(CLUSTER, Role::Read, HOUR)).get("kv/k").await);
-    let brief = agent.with_token(&keys.token(CLUSTER, Role::Read, Duration::from_secs(2)));
+    let index =
+        super::index(&agent.with_token(&keys.token(cluster_name(), Role::Read, HOUR)).get("kv/k").await);
+    let brief = agent.with_token(&keys.token(cluster_name(), Role::Read, Duration::from_secs(2)));
     check_error(&brief.spawn_query("kv/k", index).await.expect("a response"), 403, "expired");
 }
 
@@ -96,7 +98,7 @@ async fn blocked_request_ends_when_its_token_is_revoked_or_expires() {
 async fn node_with_a_key_accepts_plain_http_only_for_local_names() {
     let keys = Keys::from(Key::random());
     let agent = Agent::start(node("a").keys(keys.clone()).host("proxy.example")).await;
-    let agent = agent.with_token(&keys.token(CLUSTER, Role::Read, HOUR));
+    let agent = agent.with_token(&keys.token(cluster_name(), Role::Read, HOUR));
     for (host, status) in [("localhost:8500", 200), ("proxy.example", 200), ("192.0.2.1:8500", 403)] {
         assert_eq!(agent.send("GET", "catalog/nodes", &[("host", host)], b"").await.status, status, "{host}");
     }
@@ -112,7 +114,7 @@ async fn client_on_another_machine_is_served_over_tls() {
     let config = config.with_safe_default_protocol_versions().expect("supported versions");
     let connector = TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()));
     let agent = Agent::start(node("a").keys(keys.clone()).certificate(files)).await;
-    for (token, status) in [(keys.token(CLUSTER, Role::Read, HOUR), 200), (String::new(), 403)] {
+    for (token, status) in [(keys.token(cluster_name(), Role::Read, HOUR), 200), (String::new(), 403)] {
         let stream = TcpStream::connect(agent.address).await.expect("the node listens");
         let name = "localhost".try_into().expect("a name");
         let mut stream = connector.connect(name, stream).await.expect("the certificate is valid");
@@ -139,7 +141,7 @@ async fn node_without_a_key_ignores_tokens_but_checks_host_and_origin() {
     }
     assert_eq!(agent.node.get("k").await, Ok(None));
     assert_eq!(agent.with_token("nonsense").put("kv/k", "v").await, "true");
-    let token = Keys::from(Key::random()).token(CLUSTER, Role::Read, HOUR);
+    let token = Keys::from(Key::random()).token(cluster_name(), Role::Read, HOUR);
     let response = agent.with_token(&token).get("kv/k").await;
     assert_eq!(response.status, 403, "{response:?}");
     assert!(response.body.contains("cannot enforce a token"), "{response:?}");

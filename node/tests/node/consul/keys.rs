@@ -2,6 +2,7 @@ use super::{Agent, check_error, column, index};
 use crate::support::{all_equal, node};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
@@ -110,7 +111,8 @@ async fn large_prefix_is_returned_without_paging() {
 #[tokio::test]
 async fn revocations_are_not_listed_and_cannot_be_changed() {
     let agent = Agent::start(node("a")).await;
-    let token = Keys::from(Key::random()).token("test", rumormill_api::Role::Read, Duration::from_secs(60));
+    let token =
+        Keys::from(Key::random()).token(cluster_name(), rumormill_api::Role::Read, Duration::from_secs(60));
     agent.node.revoke(&token.parse().expect("a token")).await.expect("a write");
     let key = agent.node.keys("").await.expect("the node is running").remove(0).key;
     assert_eq!(agent.json("kv/?keys").await, json!([]));

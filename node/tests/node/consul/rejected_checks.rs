@@ -2,6 +2,7 @@ use super::{Agent, check_error};
 use crate::checks::node_with_check_network;
 use crate::commands::data_directory;
 use crate::support::node;
+use rumormill_testkit::cluster::in_same_cluster;
 use serde_json::{Value, json};
 
 async fn reject(agent: &Agent, kind: &str, body: Value) {
@@ -55,9 +56,9 @@ async fn instance_is_critical_without_check_networks_also_after_a_restart() {
     let agent = Agent::start(node("a").data_dir(&directory)).await;
     assert_eq!(health(&agent).await, "critical");
     let url = agent.node.url();
-    let status = tokio::task::spawn_blocking(move || {
+    let status = tokio::task::spawn_blocking(in_same_cluster(move || {
         rumormill_testkit::testing::succeeds(&["status", "--insecure", "--url", &url])
-    });
+    }));
     let status = status.await.expect("the command succeeds");
     assert!(status.contains("incident  [critical] web is down"), "{status}");
 }

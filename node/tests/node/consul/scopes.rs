@@ -1,10 +1,11 @@
 use super::{Agent, check_error, column, index};
-use crate::support::{CLUSTER, Response, node};
+use crate::support::{Response, node};
 use crate::trust::scopes::{
     INSIDE, OUTSIDE_PATHS, assert_no_leak, authors, entries_outside, populate, scoped_token,
 };
 use rumormill_api::Role;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ async fn start() -> (Agent, Agent, Keys) {
     let agent = Agent::launch(node("a").keys(keys.clone()), |server| server.cas(true)).await;
     agent.node.ready().await.expect("the node is running");
     populate(&agent.node).await;
-    let unscoped = agent.with_token(&keys.token(CLUSTER, Role::Write, Duration::from_secs(3_600)));
+    let unscoped = agent.with_token(&keys.token(cluster_name(), Role::Write, Duration::from_secs(3_600)));
     (unscoped, agent.with_token(&scoped_token(&keys, Role::Write, &["app/", "web/"])), keys)
 }
 

@@ -1,11 +1,12 @@
 use super::test_cluster::apply_random_fault;
+use crate::support::plain_node;
 use crate::support::until;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use rumormill_core::rng::Rng;
 use rumormill_node::testing::{Cluster, assert_merge_laws};
 use rumormill_node::trust::file;
-use rumormill_node::{InvalidValue, Merge, MergeError, Node, NodeHandle, Shared, ValueError};
+use rumormill_node::{InvalidValue, Merge, MergeError, NodeHandle, Shared, ValueError};
 use rumormill_testkit::Binary;
 use rumormill_testkit::testing::{Process, data_directory, free_ports, home, program};
 use serde::{Deserialize, Serialize};
@@ -97,7 +98,7 @@ async fn set_converges_through_a_relay() {
     };
     let start_site = async |index: usize| {
         let name = format!("site-{index}");
-        let builder = Node::builder().name(&name).listen("127.0.0.1:0").data_dir(directory.join(&name));
+        let builder = plain_node().name(&name).data_dir(directory.join(&name));
         builder.keys(keys.clone()).outbound_only(true).join(&listen).start().await.expect("the site starts")
     };
     let mut relay = Some(start_relay());

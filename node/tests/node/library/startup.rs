@@ -1,8 +1,9 @@
 use crate::support::node;
+use crate::support::plain_node;
 use rumormill_node::dns::DnsServer;
 use rumormill_node::testing::Cluster;
 use rumormill_node::trust::{Key, Keys};
-use rumormill_node::{ChangeError, ClusterKeyError, Condition, Node};
+use rumormill_node::{ChangeError, ClusterKeyError, Condition};
 use rumormill_testkit::testing::free_ports;
 use serde_json::json;
 use std::time::Duration;
@@ -93,7 +94,7 @@ async fn rejected_cluster_name_is_an_error_without_keys() {
 async fn restart_200_times_and_write_the_default() {
     let addresses = [free_ports(1), free_ports(1)];
     let start = async |index: usize| {
-        let mut builder = Node::builder().name(format!("n{index}")).listen(&addresses[index]);
+        let mut builder = plain_node().name(format!("n{index}")).listen(&addresses[index]);
         if index > 0 {
             builder = builder.join(&addresses[0]);
         }

@@ -8,8 +8,9 @@ mod cli;
 mod examples;
 mod http;
 
-use rumormill_node::Node;
+use crate::support::plain_node;
 use rumormill_node::client::Client;
+use rumormill_testkit::cluster::use_default_cluster;
 use std::path::Path;
 use std::{env, fs};
 
@@ -23,8 +24,8 @@ fn cli_reference_matches_help_output() {
 
 #[tokio::test]
 async fn http_reference_matches_openapi_document() {
-    let node =
-        Node::builder().name("a").listen("127.0.0.1:0").insecure().start().await.expect("the node starts");
+    use_default_cluster();
+    let node = plain_node().name("a").insecure().start().await.expect("the node starts");
     let client = Client::new(&format!("http://{}", node.local_addr())).expect("the URL is valid");
     let document = client.get("openapi.json").await.expect("the node serves its OpenAPI document");
     node.ready().await.expect("the node runs");

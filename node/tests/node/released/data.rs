@@ -3,9 +3,10 @@
 
 use super::{check_interface, empty_directory, folder};
 use crate::commands::{Process, Running, rumormill, succeeds, until, value};
+use crate::support::plain_node;
 use crate::support::request;
 use flate2::read::GzDecoder;
-use rumormill_node::Node;
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -94,8 +95,9 @@ fn configured_node(version: &str, test: &str) -> Process {
 
 #[tokio::test]
 async fn node_opens_released_data_directories() {
+    use_default_cluster();
     for (version, ..) in RELEASES {
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").insecure().advertise(PEER);
+        let builder = plain_node().name("keeper").insecure().advertise(PEER);
         let node = builder.data_dir(data_directory(version, "data")).start().await.expect("the node starts");
         let mut read = Vec::new();
         for line in backup(version) {
@@ -111,6 +113,7 @@ async fn node_opens_released_data_directories() {
 
 #[tokio::test]
 async fn released_history_keeps_every_version() {
+    use_default_cluster();
     // Unlike the binary, the library accepts a retention period that the fixture never outlives.
     let century = Duration::from_secs(100 * 365 * 24 * 3_600);
     for version in WITH_HISTORY {
@@ -118,7 +121,7 @@ async fn released_history_keeps_every_version() {
         let data = data_directory(version, "history");
         // The second start reads the file as the current version has left it.
         for _ in 0..2 {
-            let builder = Node::builder().name("keeper").listen("127.0.0.1:0").insecure().advertise(PEER);
+            let builder = plain_node().name("keeper").insecure().advertise(PEER);
             let node =
                 builder.history_retention(century).data_dir(&data).start().await.expect("the node starts");
             let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;
@@ -131,6 +134,7 @@ async fn released_history_keeps_every_version() {
 
 #[test]
 fn released_instances_are_restored() {
+    use_default_cluster();
     for version in WITH_HISTORY {
         let mut released = json_fixture(&format!("{version}/services.json"))["services"].take();
         released.as_array_mut().expect("a list").retain(|instance| instance["persist"] == true);
@@ -142,6 +146,7 @@ fn released_instances_are_restored() {
 
 #[test]
 fn released_backups_are_restored() {
+    use_default_cluster();
     let hour = SystemTime::now() + Duration::from_secs(3_600);
     let hour_us = hour.duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_micros() as u64;
     for (version, live, expired) in RELEASES {
@@ -172,6 +177,7 @@ fn released_backups_are_restored() {
 #[test]
 #[cfg(unix)]
 fn released_configuration_and_template_render_the_same_output() {
+    use_default_cluster();
     for version in CONFIGURED {
         let node = configured_node(version, "render");
         assert_eq!(node.request(&["members"])["members"][0]["tags"], json!({ "zone": "eu-1" }));
@@ -190,6 +196,7 @@ fn released_configuration_and_template_render_the_same_output() {
 #[test]
 #[cfg(unix)]
 fn watch_resumes_from_released_state_file() {
+    use_default_cluster();
     for version in CONFIGURED {
         let node = configured_node(version, "watched");
         let directory = empty_directory(&format!("watch-{version}"));
@@ -209,6 +216,7 @@ fn watch_resumes_from_released_state_file() {
 
 #[test]
 fn released_scenarios_give_the_same_traces() {
+    use_default_cluster();
     let mut traces = BTreeSet::new();
     for (version, ..) in RELEASES {
         let report = value(&["sim", "run", "--json", &fixture(&format!("{version}/scenario.yaml"))]);

@@ -2,8 +2,9 @@
 
 use super::data::{assert_has_released_fields, data_directory, fixture, json_fixture};
 use crate::commands::{Process, succeeds, until};
+use crate::support::plain_node;
 use crate::support::request;
-use rumormill_node::Node;
+use rumormill_testkit::cluster::use_default_cluster;
 use rumormill_testkit::fixture::Fixture;
 use serde_json::Value;
 use std::fs;
@@ -47,6 +48,7 @@ fn unpack_directories(version: &str, test: &str) -> Fixture {
 
 #[test]
 fn inventory_is_unchanged() {
+    use_default_cluster();
     for version in RELEASES {
         let (node, _target) = start_node(version, "inventory");
         until("the service to be healthy", || {
@@ -67,6 +69,7 @@ fn inventory_is_unchanged() {
 
 #[test]
 fn grpc_check_runs_again_and_rejected_check_stays() {
+    use_default_cluster();
     for version in RELEASES {
         let (node, target) = start_node(version, "grpc");
         let services = released(version, "services.json")["services"].take();
@@ -86,6 +89,7 @@ fn grpc_check_runs_again_and_rejected_check_stays() {
 
 #[test]
 fn sync_restores_the_good_bundle_without_a_node() {
+    use_default_cluster();
     for version in RELEASES {
         let mut machine = unpack_directories(version, "restore");
         machine.node.running.kill();
@@ -100,12 +104,12 @@ fn sync_restores_the_good_bundle_without_a_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollback_gives_the_first_bundle() {
+    use_default_cluster();
     for version in RELEASES {
         let (data, _target) = data_with_own_target(version, "rollback");
         // Unlike the binary, the library accepts a retention period that the fixture never outlives.
         let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-        let builder =
-            Node::builder().name("keeper").listen("127.0.0.1:0").insecure().history_retention(century);
+        let builder = plain_node().name("keeper").insecure().history_retention(century);
         let node = builder.data_dir(&data).start().await.expect("the node starts");
         let read =
             async || request(&node, "GET", "/api/v1/keys/shop/conf", &[], "").await.json()["value"].take();
@@ -117,6 +121,7 @@ async fn rollback_gives_the_first_bundle() {
 
 #[test]
 fn same_files_have_the_same_digest() {
+    use_default_cluster();
     for version in RELEASES {
         let machine = unpack_directories(version, "digest");
         for revision in ["one", "two"] {
@@ -132,6 +137,7 @@ fn same_files_have_the_same_digest() {
 
 #[test]
 fn stored_bundles_have_the_same_version() {
+    use_default_cluster();
     for version in RELEASES {
         let node = Process::start("versions", "127.0.0.1:0", &[]);
         let inventory = released(version, "inventory.json");

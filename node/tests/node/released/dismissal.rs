@@ -2,6 +2,7 @@
 
 use super::data::data_directory;
 use crate::commands::{Process, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::Value;
 
 /// The releases that have `held dismiss`.
@@ -14,6 +15,7 @@ fn start_node(version: &str, name: &str, flags: &[&str]) -> Process {
 
 #[test]
 fn dismissed_hold_does_not_return() {
+    use_default_cluster();
     for version in RELEASES {
         let restored = start_node(version, "restored", &[]);
         let keeper = start_node(version, "keeper", &["--join", &restored.url]);

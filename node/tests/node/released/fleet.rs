@@ -3,7 +3,8 @@
 use super::data::{assert_has_released_fields, backup, data_directory, fixture, json_fixture};
 use super::empty_directory;
 use crate::commands::{Process, free_ports, output, shell_command, text, until};
-use rumormill_node::Node;
+use crate::support::plain_node;
+use rumormill_testkit::cluster::use_default_cluster;
 use rumormill_testkit::fixture::Group;
 use serde_json::{Value, json};
 use std::fs::{self, Permissions};
@@ -109,6 +110,7 @@ fn assert_has_released_backup(version: &str, hub: &Process) {
 
 #[test]
 fn hub_serves_bundles_that_match_their_sources() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "bundles");
         let hub = fleet.start_hub();
@@ -125,6 +127,7 @@ fn hub_serves_bundles_that_match_their_sources() {
 
 #[test]
 fn hub_keeps_the_grant_and_the_report_of_an_offline_leaf() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = Fleet::unpack(version, "reports").start_hub();
         let leaves = hub.request(&["leaf", "list"]);
@@ -146,12 +149,12 @@ fn hub_keeps_the_grant_and_the_report_of_an_offline_leaf() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollback_finds_the_chunks_of_the_first_revision() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "rollback");
         // Unlike the binary, the library accepts a retention period that the fixture never outlives.
         let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-        let builder =
-            Node::builder().name("keeper").listen("127.0.0.1:0").insecure().history_retention(century);
+        let builder = plain_node().name("keeper").insecure().history_retention(century);
         let node = builder.data_dir(fleet.data("hub")).start().await.expect("the node starts");
         fleet.run(&format!("rumormill deploy rollback shop/large --yes --insecure --url {}", node.url()));
         fleet.run(&format!("rumormill sync shop/large first --once --insecure --url {}", node.url()));
@@ -161,6 +164,7 @@ async fn rollback_finds_the_chunks_of_the_first_revision() {
 
 #[test]
 fn epoch_holds_back_a_node_with_older_data() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = Fleet::unpack(version, "epoch").start_hub();
         assert_eq!(hub.request(&["held"])["restored_us"], released(version, "held.json")["restored_us"]);
@@ -176,6 +180,7 @@ fn epoch_holds_back_a_node_with_older_data() {
 
 #[test]
 fn leaf_serves_its_bundles_without_a_hub() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "offline");
         fleet.assert_serves_bundles(&fleet.start_leaf());
@@ -184,6 +189,7 @@ fn leaf_serves_its_bundles_without_a_hub() {
 
 #[test]
 fn leaf_reconnects_and_sync_continues_in_its_directory() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "reconnect");
         let hub = fleet.start_hub();
@@ -199,6 +205,7 @@ fn leaf_reconnects_and_sync_continues_in_its_directory() {
 
 #[test]
 fn removed_leaf_stays_removed() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "removed");
         let _hub = fleet.start_hub();
@@ -218,6 +225,7 @@ fn removed_leaf_stays_removed() {
 
 #[test]
 fn backup_restores_chunks_and_leaves() {
+    use_default_cluster();
     for version in RELEASES {
         let fleet = Fleet::unpack(version, "backup");
         let key = fleet.secret_file("test-fleet-key");

@@ -1,11 +1,13 @@
 //! The rate counts and the shared value that two nodes wrote through the library.
 
 use super::data::{PEER, data_directory};
+use crate::support::plain_node;
 use rumormill_agent::rate_limit::{RateTable, UserHash};
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Generation, Instant, NodeId, Writer};
 use rumormill_disk::{Disk, LockedDirectory};
-use rumormill_node::{Node, RateDecision};
+use rumormill_node::RateDecision;
+use rumormill_testkit::cluster::use_default_cluster;
 use std::collections::BTreeSet;
 
 /// The directory of each release, and a time shortly after its requests, in microseconds since the Unix epoch.
@@ -17,8 +19,9 @@ const RELEASES: [(&str, u64); 3] = [
 
 #[tokio::test]
 async fn shared_value_merges_both_versions_and_accepts_updates() {
+    use_default_cluster();
     for (directory, _) in RELEASES {
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
+        let builder = plain_node().name("keeper").advertise(PEER);
         let node =
             builder.data_dir(data_directory(directory, "shared")).start().await.expect("the node starts");
         let seen = node.shared::<BTreeSet<u64>>("seen");
@@ -31,6 +34,7 @@ async fn shared_value_merges_both_versions_and_accepts_updates() {
 /// A node would expire the counts, so they are read without one, at a time within their window.
 #[test]
 fn rate_limit_continues_from_the_counts_of_both_nodes() {
+    use_default_cluster();
     for (directory, written_us) in RELEASES {
         let path = data_directory(directory, "rate");
         let folder = LockedDirectory::take(&path).expect("the directory is not locked");

@@ -3,6 +3,7 @@
 use super::data::{data_directory, fixture};
 use super::empty_directory;
 use crate::commands::{Process, rumormill, succeeds, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use rumormill_testkit::fixture::Group;
 use rumormill_testkit::http;
 use serde_json::{Value, json};
@@ -68,6 +69,7 @@ pub(super) fn detail(admission: &Value) -> &str {
 
 #[test]
 fn offline_leaf_keeps_its_place() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = start_hub(version, "place-of-leaf");
         let admission = admission_with_waiting_machine(&hub, "stalled");
@@ -78,6 +80,7 @@ fn offline_leaf_keeps_its_place() {
 
 #[test]
 fn freed_place_stays_free() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = start_hub(version, "freed-place");
         let admission = admission_with_waiting_machine(&hub, "resumed");
@@ -89,6 +92,7 @@ fn freed_place_stays_free() {
 
 #[test]
 fn passed_place_still_counts() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = start_hub(version, "passed-place");
         let admission = admission_with_waiting_machine(&hub, "passed");
@@ -99,6 +103,7 @@ fn passed_place_still_counts() {
 
 #[test]
 fn sync_reports_the_place_in_its_journal() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = start_hub(version, "place-in-journal");
         hub.request(&["deploy", "forget", "shop/passed", "keeper"]);
@@ -114,6 +119,7 @@ fn sync_reports_the_place_in_its_journal() {
 
 #[test]
 fn offline_leaf_keeps_the_health_of_each_service() {
+    use_default_cluster();
     for version in RELEASES {
         let hub = start_hub(version, "health-of-leaf");
         // The format of 0.5.0 would show the degraded service as down.

@@ -3,6 +3,7 @@
 use super::data::{data_directory, fixture, json_fixture};
 use super::empty_directory;
 use crate::commands::{Process, rumormill, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
@@ -46,6 +47,7 @@ fn restore(version: &str, consumer: &[&str], file: &str, script: &str) -> PathBu
 
 #[test]
 fn closed_rollouts_keep_their_outcomes() {
+    use_default_cluster();
     for version in RELEASES {
         let (node, _target) = start_nodes(version, "closed");
         let released = json_fixture(&format!("{version}/rollouts/list.json"));
@@ -63,6 +65,7 @@ fn closed_rollouts_keep_their_outcomes() {
 
 #[test]
 fn running_rollout_ends_without_a_commit() {
+    use_default_cluster();
     for version in RELEASES {
         let (node, _target) = start_nodes(version, "running");
         let ended = until("the rollout to end", || {
@@ -81,6 +84,7 @@ fn rollout(node: &Process, key: &str) -> Value {
 
 #[test]
 fn registered_checks_run_again() {
+    use_default_cluster();
     for version in RELEASES {
         let (node, target) = start_nodes(version, "checks");
         let wait_for_health = |health: &str| {
@@ -97,6 +101,7 @@ fn registered_checks_run_again() {
 #[test]
 #[cfg(unix)]
 fn render_restores_its_stable_file() {
+    use_default_cluster();
     for version in RELEASES {
         let directory =
             restore(version, &["render", "app.j2", "app.conf"], "app.conf", "cat app.conf >>applied");
@@ -107,6 +112,7 @@ fn render_restores_its_stable_file() {
 #[test]
 #[cfg(unix)]
 fn watch_restores_its_stable_entry() {
+    use_default_cluster();
     for version in RELEASES {
         let directory =
             restore(version, &["watch", "app/", "--state", "watch-state"], "watch-state", "cat >>applied");

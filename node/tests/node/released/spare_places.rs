@@ -4,7 +4,8 @@ use super::data::data_directory;
 use super::empty_directory;
 use super::places::{admission_with_waiting_machine, detail, start_node, start_sync};
 use crate::commands::{Process, succeeds, until};
-use rumormill_node::Node;
+use crate::support::plain_node;
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::Value;
 use std::fs;
 use std::time::Duration;
@@ -19,6 +20,7 @@ fn start_unhealthy(directory: &str, test: &str) -> Process {
 
 #[test]
 fn stopped_consumer_keeps_its_spare_place() {
+    use_default_cluster();
     for directory in DIRECTORIES {
         let node = start_unhealthy(directory, "spare-taken");
         let admission = admission_with_waiting_machine(&node, "taken");
@@ -29,6 +31,7 @@ fn stopped_consumer_keeps_its_spare_place() {
 
 #[test]
 fn freed_spare_place_stays_free() {
+    use_default_cluster();
     for directory in DIRECTORIES {
         let node = start_unhealthy(directory, "spare-freed");
         let admission = admission_with_waiting_machine(&node, "freed");
@@ -40,6 +43,7 @@ fn freed_spare_place_stays_free() {
 
 #[test]
 fn sync_reports_the_spare_place_in_its_journal() {
+    use_default_cluster();
     for directory in DIRECTORIES {
         let node = start_unhealthy(directory, "spare-journal");
         node.request(&["deploy", "forget", "shop/taken", "keeper"]);
@@ -52,6 +56,7 @@ fn sync_reports_the_spare_place_in_its_journal() {
 
 #[test]
 fn repair_needs_no_spare_place() {
+    use_default_cluster();
     for directory in DIRECTORIES {
         let node = start_unhealthy(directory, "spare-repair");
         assert_eq!(node.request(&["get", "shop/repaired"])["value"]["repair"], true, "{directory}");
@@ -61,11 +66,11 @@ fn repair_needs_no_spare_place() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollback_finds_the_revision_before_a_repair() {
+    use_default_cluster();
     for directory in DIRECTORIES {
         // Unlike the binary, the library accepts a retention period that the fixture never outlives.
         let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-        let builder =
-            Node::builder().name("keeper").listen("127.0.0.1:0").insecure().history_retention(century);
+        let builder = plain_node().name("keeper").insecure().history_retention(century);
         let data = data_directory(directory, "spare-rollback");
         let node = builder.data_dir(data).start().await.expect("the node starts");
         let url = node.url();

@@ -2,17 +2,18 @@
 
 use super::Behaviour::{Healthy, Rejecting, Unconfirmed};
 use super::{Consumer, KEY, SERVICE, new_request, prepare};
-use crate::support::{CLUSTER, Response, all_read, check_problem, cluster, request};
+use crate::support::{Response, all_read, check_problem, cluster, request};
 use rumormill_api::Role;
 use rumormill_node::NodeHandle;
 use rumormill_node::trust::{Claims, Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
 fn token(keys: &Keys, role: Role, prefix: &str, service: &str) -> String {
     let claims = Claims::new(role).named("deploy-bot").expect("a valid name");
     let claims = claims.scoped([prefix]).expect("a valid scope").staging(service).expect("a valid service");
-    keys.token_with(CLUSTER, &claims, Duration::from_secs(3_600))
+    keys.token_with(cluster_name(), &claims, Duration::from_secs(3_600))
 }
 
 async fn send(node: &NodeHandle, token: &str, method: &str, route: &str, body: &str) -> Response {

@@ -45,11 +45,9 @@ async fn participant_that_dies_after_its_pass_stops_later_waves() {
 #[tokio::test]
 async fn node_that_is_cut_off_refuses_to_start_also_after_a_restart() {
     let directory = data_directory("rollout-cut-off");
-    // After its restart, the seed dials the port of its former peer, which a node of another test may have taken.
-    let cluster_name = "rollout-cut-off";
-    let builder = || node("a").cluster(cluster_name).data_dir(&directory);
+    let builder = || node("a").data_dir(&directory);
     let seed = builder().start().await.expect("start");
-    let peer = node("b").cluster(cluster_name).join(seed.url()).start().await.expect("start");
+    let peer = node("b").join(seed.url()).start().await.expect("start");
     prepare(&[seed.clone(), peer.clone()]).await;
     peer.shutdown().await;
     holds(&seed, peer.id(), Status::Down).await;

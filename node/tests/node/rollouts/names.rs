@@ -2,10 +2,11 @@
 
 use super::Behaviour::{Healthy, Unconfirmed};
 use super::{Consumer, KEY, SERVICE, new_request, participant_states, prepare};
-use crate::support::{CLUSTER, all_read, cluster, until};
+use crate::support::{all_read, cluster, until};
 use rumormill_api::Role;
 use rumormill_node::trust::{Claims, Key, Keys};
 use rumormill_node::{Instance, Service};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ async fn instances_consumers_tokens_and_plans_match_in_any_case() {
     })
     .await;
     let claims = Claims::new(Role::Read).staging("sHoP").expect("a valid service");
-    let token = keys.token_with(CLUSTER, &claims, Duration::from_secs(3_600));
+    let token = keys.token_with(cluster_name(), &claims, Duration::from_secs(3_600));
     let first = Consumer::start_as(&nodes[0], "first", Some(&token), Unconfirmed).await;
     let second = Consumer::start_as(&nodes[1], "second", Some(&token), Healthy).await;
 

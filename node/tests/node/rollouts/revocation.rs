@@ -2,7 +2,7 @@
 
 use super::Behaviour::Unconfirmed;
 use super::{Consumer, KEY, new_request, prepare, start, wait_for_state};
-use crate::support::{CLUSTER, Client as Socket, cluster, node};
+use crate::support::{Client as Socket, cluster, node};
 use crate::trust::scopes::scoped_token;
 use hyper::Method;
 use rumormill_api::{OBSERVE_SUBPROTOCOL, RevokeBody, Role};
@@ -10,6 +10,7 @@ use rumormill_node::NodeHandle;
 use rumormill_node::client::Client;
 use rumormill_node::rollouts::{RevokedRollouts, RolloutState};
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::{Value, json};
 
 struct Fixture {
@@ -79,7 +80,7 @@ async fn released_request_aborts_the_rollout_of_a_derived_token() {
         observer.json_where(|message| (message["token"]["at"] == "n02").then(|| message.clone())).await;
     fixture.stage(1, derived["token"]["token"].as_str().expect("a token")).await;
 
-    let client = Client::new(&node.url()).expect("a URL").with_keys(&fixture.keys, CLUSTER);
+    let client = Client::new(&node.url()).expect("a URL").with_keys(&fixture.keys, cluster_name());
     let response =
         client.send::<RevokeBody>(Method::POST, "revocations", Some(&RevokeBody::new(token))).await;
     response.expect("the response has no new field");

@@ -1,11 +1,12 @@
 use super::roles::{observe, token};
 use super::{keys, start};
-use crate::support::{CLUSTER, Client as Socket, until};
+use crate::support::{Client as Socket, until};
 use rumormill_api::{MemberView, Role};
 use rumormill_core::wire::{Hello, VERSION, encode_hello};
 use rumormill_core::{Codec, Generation, Incarnation, NodeId};
 use rumormill_node::NodeHandle;
 use rumormill_node::trust::Key;
+use rumormill_testkit::cluster::cluster_name;
 use tokio_tungstenite::tungstenite::Message;
 
 /// The close code for an oversized frame.
@@ -37,7 +38,7 @@ async fn connect_as(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, gen
 pub(super) async fn send_handshake(socket: &mut Socket, name: NodeId, generation: u64) {
     let hello = Hello {
         version: VERSION,
-        cluster: CLUSTER.to_owned(),
+        cluster: cluster_name().to_owned(),
         oldest: VERSION,
         features: 0,
         node: name,

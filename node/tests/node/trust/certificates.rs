@@ -2,7 +2,7 @@
 
 use super::tls::{LISTENS_AS, checked_connector, connect, connector, head};
 use super::{start, upgrade};
-use crate::support::{CLUSTER, LIMIT, all_read, holds, node, request, statuses, until};
+use crate::support::{LIMIT, all_read, holds, node, request, statuses, until};
 use data_encoding::BASE64;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair,
@@ -13,6 +13,7 @@ use rumormill_core::{Codec, Event, Status, TraceEvent};
 use rumormill_node::client::Client;
 use rumormill_node::trust::{CertificateError, CertificateFiles, Key, Keys};
 use rumormill_node::{NodeBuilder, NodeHandle, StartError};
+use rumormill_testkit::cluster::cluster_name;
 use rustls::pki_types::CertificateDer;
 use rustls::version::TLS13;
 use serde_json::json;
@@ -187,7 +188,7 @@ async fn expired_certificate_does_not_stop_cluster() {
 }
 
 async fn read_metrics(node: &NodeHandle, key: Key) -> String {
-    let bearer = format!("Bearer {}", Keys::from(key).token(CLUSTER, Role::Metrics, DAY));
+    let bearer = format!("Bearer {}", Keys::from(key).token(cluster_name(), Role::Metrics, DAY));
     request(node, "GET", "/metrics", &[("authorization", &bearer)], "").await.body
 }
 
@@ -209,13 +210,13 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     // Verify the certificate like a browser or `curl --cacert`.
     let tls = checked_connector(ca.issuer.der());
     let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is valid");
-    let token = Keys::from(key.clone()).token(CLUSTER, Role::Read, DAY);
+    let token = Keys::from(key.clone()).token(cluster_name(), Role::Read, DAY);
     let request =
         format!("GET /api/v1/status HTTP/1.1\r\nhost: {LISTENS_AS}\r\nauthorization: Bearer {token}\r\n\r\n");
     stream.write_all(request.as_bytes()).await.expect("the peer reads");
     let answer = head(&mut stream).await.expect("a response");
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-    let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
+    let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), cluster_name());
     let status: rumormill_api::StatusView = client.get("status").await.expect("the key is enough");
     let expires = status.certificate_expires_us.expect("it has one");
     assert_eq!((expires - status.at_us) / 1_000_000 / DAY.as_secs(), 89);

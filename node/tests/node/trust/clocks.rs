@@ -1,9 +1,10 @@
-use crate::support::{CLUSTER, check_problem, node, request};
+use crate::support::{check_problem, node, request};
 use rumormill_api::Role;
 use rumormill_core::store::{self, Limits, Value};
 use rumormill_core::{Duration, Generation, Instant, NodeId, Writer};
 use rumormill_disk::{Disk, LockedDirectory};
 use rumormill_node::trust::{Key, Keys, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId};
+use rumormill_testkit::cluster::cluster_name;
 use std::fs;
 use std::path::Path;
 
@@ -13,7 +14,8 @@ fn save_revocation(directory: &Path, token: &TokenId) {
     fs::create_dir_all(directory).expect("failed to create the directory");
     let folder = LockedDirectory::take(directory).expect("the directory is not locked");
     let writer = Writer { node: NodeId::new("board").expect("a valid name"), generation: Generation(1) };
-    let mut opened = Disk::open(folder, CLUSTER, writer, Limits::default()).expect("the database opens");
+    let mut opened =
+        Disk::open(folder, cluster_name(), writer, Limits::default()).expect("the database opens");
     let key = store::Key::new(&format!("{REVOKED_PREFIX}{token}")).expect("a valid key");
     let value = Value::json(&true.into()).expect("short");
     let ttl = Duration::from_secs(TOKEN_LIFETIME_MAX.as_secs());
@@ -24,7 +26,7 @@ fn save_revocation(directory: &Path, token: &TokenId) {
 #[tokio::test]
 async fn revocation_survives_a_clock_correction_without_peers() {
     let keys = Keys::from(Key::random());
-    let token = keys.token(CLUSTER, Role::Read, TOKEN_LIFETIME_MAX);
+    let token = keys.token(cluster_name(), Role::Read, TOKEN_LIFETIME_MAX);
     let bearer = format!("Bearer {token}");
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("revoked-in-1970");
     save_revocation(&directory, &token.parse().expect("a token has an ID"));

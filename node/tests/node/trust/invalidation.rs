@@ -1,12 +1,13 @@
 use super::badges;
 use super::roles::observe;
 use crate::connection::{Connection, Server, request_start};
-use crate::support::{CLUSTER, Client as Socket, request};
+use crate::support::{Client as Socket, request};
 use crate::watch_socket;
 use futures_util::future::join_all;
 use rumormill_api::Role;
 use rumormill_core::Codec;
 use rumormill_node::Service;
+use rumormill_testkit::cluster::cluster_name;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -131,7 +132,7 @@ impl RouteWalker<'_> {
 
     async fn open_sockets(&mut self) -> Option<()> {
         let node = &self.server.node;
-        let other_token = self.server.keys.token(CLUSTER, Role::Write, HOUR);
+        let other_token = self.server.keys.token(cluster_name(), Role::Write, HOUR);
         let mut issuer = observe(node, &other_token).await.expect("the token is valid");
         let badge =
             issuer.json_where(|message| message["snapshot"]["badge"].as_str().map(str::to_owned)).await;
@@ -223,7 +224,7 @@ async fn revoke(server: &Server, token: &str) {
 #[tokio::test]
 async fn revocation_closes_every_route_and_socket() {
     let server = start_with_large_store().await;
-    let token = server.keys.token(CLUSTER, Role::Admin, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Admin, HOUR);
     let pending = RouteWalker::open_all(&server, &token).await.expect("the token is valid");
     revoke(&server, &token).await;
     check_all_close(&server, pending).await;
@@ -234,7 +235,7 @@ async fn expiry_closes_every_route_and_socket() {
     let server = start_with_large_store().await;
     // On a busy machine, the token can expire before all connections are open.
     for lifetime_s in [4, 12, 36, 108] {
-        let token = server.keys.token(CLUSTER, Role::Admin, Duration::from_secs(lifetime_s));
+        let token = server.keys.token(cluster_name(), Role::Admin, Duration::from_secs(lifetime_s));
         let Some(pending) = RouteWalker::open_all(&server, &token).await else { continue };
         let expiry_s = token.split('.').nth(4).expect("an expiry time").parse().expect("a number");
         let expiry = UNIX_EPOCH + Duration::from_secs(expiry_s);
@@ -249,7 +250,7 @@ async fn expiry_closes_every_route_and_socket() {
 #[tokio::test]
 async fn unread_listing_omits_a_write_that_follows_the_revocation() {
     let server = start_with_large_store().await;
-    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut connection = server.connect("/").await;
     connection.send(&(request_start("GET", "/api/v1/keys", &token) + "connection: close\r\n\r\n")).await;
     assert_eq!(connection.head().await.status(), Some(200));
@@ -264,8 +265,8 @@ async fn unread_listing_omits_a_write_that_follows_the_revocation() {
 #[tokio::test]
 async fn connection_belongs_to_the_latest_token_that_it_presented() {
     let server = Server::start().await;
-    let earlier = server.keys.token(CLUSTER, Role::Read, HOUR);
-    let latest = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let earlier = server.keys.token(cluster_name(), Role::Read, HOUR);
+    let latest = server.keys.token(cluster_name(), Role::Read, HOUR);
     let mut shared = server.connect("/").await;
     let mut exclusive = server.connect("/").await;
     exclusive.get("/api/v1/status", &earlier).await;
@@ -285,7 +286,7 @@ async fn connection_belongs_to_the_latest_token_that_it_presented() {
 #[tokio::test]
 async fn token_that_revokes_itself_receives_the_response() {
     let server = Server::start().await;
-    let token = server.keys.token(CLUSTER, Role::Admin, HOUR);
+    let token = server.keys.token(cluster_name(), Role::Admin, HOUR);
     let bearer = format!("Bearer {token}");
     let body = format!(r#"{{"token": "{token}"}}"#);
     let response =

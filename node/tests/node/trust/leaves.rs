@@ -1,6 +1,6 @@
 use super::tls::{connect, connector, head};
 use crate::access::routes;
-use crate::support::{CLUSTER, node, request};
+use crate::support::{node, request};
 use data_encoding::BASE64URL_NOPAD;
 use hyper::Method;
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -9,6 +9,7 @@ use rumormill_api::leaves::NewLeaf;
 use rumormill_node::client::Client;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::trust::{KEY_PREFIX, Key};
+use rumormill_testkit::cluster::cluster_name;
 use rustls::version::TLS13;
 use serde_json::json;
 use std::net::SocketAddr;
@@ -78,7 +79,7 @@ impl Leaf {
             let other = match place {
                 0 => String::new(),
                 1 => format!("rumormill-key: {}\r\n", self.prove("", &binding)),
-                2 => format!("rumormill-key: {}\r\n", self.prove(CLUSTER, &binding)),
+                2 => format!("rumormill-key: {}\r\n", self.prove(cluster_name(), &binding)),
                 _ => format!("authorization: Bearer {}\r\n", self.key),
             };
             let text = format!(
@@ -101,7 +102,7 @@ async fn credential_of_a_leaf_opens_only_its_own_route() {
     let consul_address = consul.local_addr();
     let builder = node("hub").keys(key.clone()).fleet_keys(Key::random().into());
     let hub = builder.start_with_consul(consul).await.expect("the node starts");
-    let operator = Client::new(&hub.url()).expect("a URL").with_keys(&key.into(), CLUSTER);
+    let operator = Client::new(&hub.url()).expect("a URL").with_keys(&key.into(), cluster_name());
     let leaf = Leaf::add("shop", &operator).await;
     assert_eq!(leaf.statuses(hub.local_addr(), "GET", "/leaf").await, [101; 4]);
 

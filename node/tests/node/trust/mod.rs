@@ -20,14 +20,14 @@ pub(crate) mod certificates;
 
 use crate::access::routes;
 use crate::support::{
-    CLUSTER, Client as Socket, all_read, check_problem, cluster, count_of, holds, node, request, statuses,
-    until,
+    Client as Socket, all_read, check_problem, cluster, count_of, holds, node, request, statuses, until,
 };
 use rumormill_api::{Role, SetBody};
 use rumormill_core::{Codec, Status};
 use rumormill_node::NodeHandle;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::trust::{Key, Keys, RotateKeysError};
+use rumormill_testkit::cluster::cluster_name;
 use rustls::HandshakeKind;
 use rustls::version::{TLS12, TLS13};
 use serde_json::json;
@@ -67,7 +67,8 @@ async fn only_nodes_with_the_cluster_key_can_join() {
     all_read(&nodes, "k", &json!(1)).await;
 
     for (name, other) in [("keyless", None), ("stranger", Some(Keys::from(Key::random())))] {
-        let token = other.as_ref().map(|keys| keys.token(CLUSTER, Role::Metrics, Duration::from_secs(60)));
+        let token =
+            other.as_ref().map(|keys| keys.token(cluster_name(), Role::Metrics, Duration::from_secs(60)));
         let bearer = token.map_or_else(String::new, |token| format!("Bearer {token}"));
         let builder = node(name).join(nodes[0].url());
         let builder = if let Some(keys) = other { builder.keys(keys) } else { builder };
@@ -146,7 +147,7 @@ async fn removing_a_key_closes_its_connections() {
     let first = start("first", &old).await;
     let second = node("second").keys(old.clone()).join(first.url()).start().await.expect("the node starts");
     holds(&first, second.id(), Status::Alive).await;
-    let client = Client::new(&first.url()).expect("a URL").with_keys(&old.clone().into(), CLUSTER);
+    let client = Client::new(&first.url()).expect("a URL").with_keys(&old.clone().into(), cluster_name());
     let mut watch = client.watch("", None).await.expect("the client has the key");
 
     first.rotate_keys(&keys(&[&old, &new])).await.expect("the node has a key");
@@ -181,7 +182,7 @@ async fn man_in_the_middle_gets_no_link_or_names() {
         let captured = String::from_utf8_lossy(captured);
         assert!(captured.is_empty() || captured.starts_with("GET /gossip"), "{captured}");
         assert!(!captured.contains("caller"), "{captured}");
-        assert!(!captured.contains(CLUSTER), "{captured}");
+        assert!(!captured.contains(cluster_name()), "{captured}");
         assert!(captured.matches("\r\n\r\n").count() <= 1, "nothing follows the request: {captured}");
     }
 
@@ -327,8 +328,9 @@ async fn client_sends_no_data_to_server_without_the_key() {
     let key = Key::random();
     let target = start("target", &key).await;
     let body = SetBody::new("s3cret");
-    let client =
-        |url: &str, key: &Key| Client::new(url).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
+    let client = |url: &str, key: &Key| {
+        Client::new(url).expect("a URL").with_keys(&key.clone().into(), cluster_name())
+    };
     let set = async |client: Client| {
         client.send::<serde_json::Value>(hyper::Method::PUT, "keys/password", Some(&body)).await
     };

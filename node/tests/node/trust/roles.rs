@@ -1,6 +1,6 @@
 use super::start;
 use crate::access::routes;
-use crate::support::{CLUSTER, Client as Socket, Response, check_problem, cluster, request, until};
+use crate::support::{Client as Socket, Response, check_problem, cluster, request, until};
 use futures_util::StreamExt;
 use rumormill_api::{
     CodeBody, CodeView, Command, OBSERVE_SUBPROTOCOL, PeerQuery, Reply, Request, Role, ServerMessage,
@@ -9,6 +9,7 @@ use rumormill_core::Codec;
 use rumormill_node::NodeHandle;
 use rumormill_node::client::Client;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::{Map, Value};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -19,7 +20,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) fn token(key: &Key, role: Role) -> String {
-    Keys::from(key.clone()).token(CLUSTER, role, HOUR)
+    Keys::from(key.clone()).token(cluster_name(), role, HOUR)
 }
 
 async fn request_with(node: &NodeHandle, token: &str, method: &str, path: &str, body: &str) -> Response {
@@ -214,7 +215,7 @@ async fn revoked_or_expired_token_closes_its_connections() {
         "are reserved",
     );
 
-    let short = Keys::from(key).token(CLUSTER, Role::Read, Duration::from_secs(2));
+    let short = Keys::from(key).token(cluster_name(), Role::Read, Duration::from_secs(2));
     let mut socket = observe(&nodes[0], &short).await.expect("the token allows reads");
     let ended = timeout(ENDS_WITHIN, async { while let Some(Ok(_)) = socket.0.next().await {} });
     ended.await.expect("the socket closes when the token expires");
@@ -224,14 +225,14 @@ async fn revoked_or_expired_token_closes_its_connections() {
 async fn login_code_is_exchanged_once_for_a_token() {
     let key = Key::random();
     let node = start("shown", &key).await;
-    let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
+    let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), cluster_name());
     let body = CodeBody::new(Role::Write);
     let made: CodeView =
         client.send(hyper::Method::POST, "codes", Some(&body)).await.expect("the client has the key");
     let code = made.code.expect("the cluster has a key");
     let answer = request_with(&node, &code, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");
-    assert_eq!(answer.json()["cluster"], CLUSTER);
+    assert_eq!(answer.json()["cluster"], cluster_name());
     let mut socket = observe(&node, &code).await.expect("the code is valid");
     let first: ServerMessage = serde_json::from_value(socket.json().await).expect("a message");
     let ServerMessage::Token { token, at: None } = first else { panic!("{first:?}") };

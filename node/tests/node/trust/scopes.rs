@@ -1,12 +1,11 @@
 use super::roles::observe;
-use crate::support::{
-    CLUSTER, Client as Socket, LIMIT, Response, all_equal, check_problem, cluster, request, until,
-};
+use crate::support::{Client as Socket, LIMIT, Response, all_equal, check_problem, cluster, request, until};
 use rumormill_api::{EntryView, Role};
 use rumormill_core::Codec;
 use rumormill_node::NodeHandle;
 use rumormill_node::client::{Client, WatchStream};
 use rumormill_node::trust::{Claims, Key, Keys, TokenId};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -45,7 +44,7 @@ pub(crate) const OUTSIDE_PATHS: [&str; 14] = [
 
 pub(crate) fn scoped_token(keys: &Keys, role: Role, prefixes: &[&str]) -> String {
     let claims = Claims::new(role).named("deploy-bot").expect("a valid name");
-    keys.token_with(CLUSTER, &claims.scoped(prefixes.iter().copied()).expect("a valid scope"), HOUR)
+    keys.token_with(cluster_name(), &claims.scoped(prefixes.iter().copied()).expect("a valid scope"), HOUR)
 }
 
 /// Writes keys of all kinds outside the scope, a reserved key, and registers inside the scope.
@@ -68,7 +67,7 @@ pub(crate) async fn entries_outside(node: &NodeHandle) -> Vec<EntryView> {
 
 /// Returns the token names in the history of a key, newest first.
 pub(crate) async fn authors(node: &NodeHandle, keys: &Keys, key: &str) -> Vec<Value> {
-    let client = Client::new(&node.url()).expect("a URL").with_keys(keys, CLUSTER);
+    let client = Client::new(&node.url()).expect("a URL").with_keys(keys, cluster_name());
     let history: Value = client.get(&format!("history/keys/{key}")).await.expect("the client has the key");
     history["versions"].as_array().expect("a list").iter().map(|version| version["token"].clone()).collect()
 }
@@ -469,7 +468,7 @@ async fn history_names_the_token_of_http_and_observer_writes() {
 async fn scoped_token_cannot_join_as_a_browser_client() {
     let fixture = Fixture::start().await;
     let named = Claims::new(Role::Write).named("ann").expect("a valid name");
-    let named = fixture.keys.token_with(CLUSTER, &named, HOUR);
+    let named = fixture.keys.token_with(cluster_name(), &named, HOUR);
     for origin in ["", "http://127.0.0.1"] {
         let join = async |token: &str| {
             let offered = format!("{}, {token}", Codec::Postcard.subprotocol());
@@ -487,7 +486,8 @@ async fn scoped_token_cannot_join_as_a_browser_client() {
 #[tokio::test]
 async fn rejection_gives_a_reason_that_another_origin_can_read() {
     let mut fixture = Fixture::start().await;
-    let client = Client::new(&fixture.nodes[0].url()).expect("a URL").with_keys(&fixture.keys, CLUSTER);
+    let client =
+        Client::new(&fixture.nodes[0].url()).expect("a URL").with_keys(&fixture.keys, cluster_name());
     let post = async |route: &str, body: Value| -> Value {
         client.send(hyper::Method::POST, route, Some(&body)).await.expect("the client has the key")
     };
@@ -499,7 +499,7 @@ async fn rejection_gives_a_reason_that_another_origin_can_read() {
         (fixture.token.clone(), None),
         (by_token, Some("token-revoked")),
         (by_id, Some("token-revoked")),
-        (fixture.keys.token(CLUSTER, Role::Read, Duration::ZERO), Some("token-expired")),
+        (fixture.keys.token(cluster_name(), Role::Read, Duration::ZERO), Some("token-expired")),
         (fixture.keys.token("other", Role::Read, HOUR), Some("token-unknown")),
         ("rmc1.unknown".to_owned(), Some("code-invalid")),
         (code, Some("code-unredeemed")),

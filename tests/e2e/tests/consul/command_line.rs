@@ -1,11 +1,12 @@
 //! The `consul` command.
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
-use crate::node::{Node, TOKEN};
+use crate::node::Node;
 use crate::outside::{command, directory, run, without_user_settings};
 use crate::reference::start_consul;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rumormill_testkit::Guard;
+use rumormill_testkit::testing::write_token;
 use rumormill_testkit::testing::{shell_command, text};
 use serde_json::json;
 use std::fs;
@@ -13,7 +14,10 @@ use std::process::Command;
 
 fn consul(address: &str, arguments: &str) -> Command {
     let mut command = command("consul");
-    command.args(arguments.split(' ')).env("CONSUL_HTTP_ADDR", address).env("CONSUL_HTTP_TOKEN", &*TOKEN);
+    command
+        .args(arguments.split(' '))
+        .env("CONSUL_HTTP_ADDR", address)
+        .env("CONSUL_HTTP_TOKEN", write_token());
     command
 }
 

@@ -1,12 +1,13 @@
 //! The client libraries from PyPI and npm, driven by the scripts in `tests/e2e/clients`.
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
-use crate::node::{Node, TOKEN};
+use crate::node::Node;
 use crate::outside::{command, directory, run};
 use crate::until;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rumormill_testkit::Guard;
 use rumormill_testkit::testing::free_ports;
+use rumormill_testkit::testing::write_token;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -40,7 +41,7 @@ impl Library {
         let (_, port) = address.rsplit_once(':').expect("a port");
         let mut command = command(interpreter);
         command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(script));
-        command.args([action, port, &TOKEN]).env(search_path, directory);
+        command.args([action, port, &write_token()]).env(search_path, directory);
         command
     }
 

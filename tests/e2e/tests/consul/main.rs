@@ -24,6 +24,7 @@ mod reference;
 mod servers;
 
 use libtest_mimic::{Completion, Trial};
+use rumormill_testkit::cluster::use_new_cluster;
 use rumormill_testkit::testing::until_within;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::process::{Command, ExitCode};
@@ -35,6 +36,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 macro_rules! trials {
     ($($module:ident::$test:ident,)*) => {
         vec![$(Trial::test(concat!(stringify!($module), "::", stringify!($test)), || {
+            use_new_cluster();
             $module::$test();
             Ok(())
         })),*]
@@ -75,6 +77,7 @@ fn main() -> ExitCode {
         if Command::new("victoria-metrics").arg("-version").output().is_err() {
             return Ok(Completion::ignored_with("needs victoria-metrics on PATH"));
         }
+        use_new_cluster();
         prometheus::victoria_metrics_sees_every_change();
         Ok(Completion::Completed)
     });

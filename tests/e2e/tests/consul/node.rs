@@ -4,15 +4,10 @@ use crate::http::Client;
 use crate::outside::directory;
 use crate::until;
 use rumormill_testkit::Guard;
-use rumormill_testkit::testing::{free_ports, rumormill, succeeds};
+use rumormill_testkit::testing::{free_ports, rumormill, write_token};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
-
-/// A token with the role `write`.
-pub(crate) static TOKEN: LazyLock<String> =
-    LazyLock::new(|| succeeds(&["token", "--role", "write"]).trim().to_owned());
 
 pub(crate) struct Node {
     pub(crate) native: Client,
@@ -32,7 +27,8 @@ impl Node {
             settings[key] = value.clone();
         }
         fs::write(directory.join("node.json"), settings.to_string()).expect("a file");
-        let [native, consul] = [listen, consul].map(|address| Client::new(&address).with_token(&TOKEN));
+        let [native, consul] =
+            [listen, consul].map(|address| Client::new(&address).with_token(&write_token()));
         let node = Self { native, consul, program: spawn(&directory), directory };
         node.wait_until_ready();
         node

@@ -2,10 +2,10 @@
 
 use crate::changes::{SERVICE, Target, sees_every_change};
 use crate::http::Client;
-use crate::node::TOKEN;
 use crate::outside::command;
 use rumormill_testkit::Guard;
 use rumormill_testkit::testing::free_ports;
+use rumormill_testkit::testing::write_token;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -42,7 +42,7 @@ const PROMETHEUS: &str = "--config.file=scrape.yml --web.listen-address=";
 
 pub(crate) fn consul_sd_sees_every_change() {
     sees_every_change("consul-sd", |target| {
-        let discovery = json!({ "server": target.consul, "token": *TOKEN, "refresh_interval": "1s" });
+        let discovery = json!({ "server": target.consul, "token": write_token(), "refresh_interval": "1s" });
         start(target, json!({ "consul_sd_configs": [discovery] }), "prometheus", PROMETHEUS)
     });
 }
@@ -50,7 +50,7 @@ pub(crate) fn consul_sd_sees_every_change() {
 pub(crate) fn http_sd_sees_every_change() {
     sees_every_change("http-sd", |target| {
         // Prometheus 2.34 does not apply the default type here.
-        let authorization = json!({ "type": "Bearer", "credentials": *TOKEN });
+        let authorization = json!({ "type": "Bearer", "credentials": write_token() });
         let url = format!("http://{}/api/v1/prometheus/targets?service={SERVICE}", target.native);
         let discovery = json!({ "url": url, "authorization": authorization, "refresh_interval": "1s" });
         start(target, json!({ "http_sd_configs": [discovery] }), "prometheus", PROMETHEUS)
@@ -61,7 +61,7 @@ pub(crate) fn victoria_metrics_sees_every_change() {
     let arguments = "-promscrape.config=scrape.yml -promscrape.consulSDCheckInterval=2s -storageDataPath=data \
                      -memory.allowedBytes=64MB -httpListenAddr=";
     sees_every_change("victoria", |target| {
-        let discovery = json!({ "server": target.consul, "token": *TOKEN });
+        let discovery = json!({ "server": target.consul, "token": write_token() });
         start(target, json!({ "consul_sd_configs": [discovery] }), "victoria-metrics", arguments)
     });
 }

@@ -2,12 +2,13 @@
 
 use crate::changes::{TAGS, sees_every_change};
 use crate::http::Client;
-use crate::node::{Node, TOKEN};
+use crate::node::Node;
 use crate::outside::{command, directory};
 use crate::servers::Server;
 use crate::until;
 use rumormill_testkit::Guard;
 use rumormill_testkit::testing::free_ports;
+use rumormill_testkit::testing::write_token;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::SocketAddr;
@@ -41,7 +42,7 @@ impl Traefik {
 
 /// Returns the settings of a catalog provider that does not poll, so that only a blocking query can update it.
 fn catalog(address: &str) -> Value {
-    let endpoint = json!({ "address": address, "token": *TOKEN });
+    let endpoint = json!({ "address": address, "token": write_token() });
     json!({ "consulCatalog": { "exposedByDefault": false, "watch": true, "refreshInterval": "1h", "endpoint": endpoint } })
 }
 
@@ -54,7 +55,7 @@ pub(crate) fn catalog_provider_sees_every_change_of_the_port() {
 
 pub(crate) fn key_provider_sees_every_change() {
     sees_every_change("traefik-keys", |target| {
-        let providers = json!({ "consul": { "endpoints": [target.consul], "token": *TOKEN } });
+        let providers = json!({ "consul": { "endpoints": [target.consul], "token": write_token() } });
         let traefik = Traefik::start(&target.directory, providers);
         move |backend| traefik.routes_to(backend)
     });

@@ -4,6 +4,7 @@ use crate::{LIMIT, exists, open, save, wait_for};
 use base64::{Engine as _, prelude::BASE64_STANDARD as BASE64};
 use png::{BlendOp, ColorType, Compression, Decoder, Encoder, EncodingError, Filter, Transformations};
 use rumormill_e2e::{Browser, Cluster, Viewport};
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -62,6 +63,7 @@ struct Frame {
 
 #[tokio::test]
 async fn demo() {
+    use_default_cluster();
     let cluster = Cluster::demo(15, &[]).await;
     let browser = open(&format!("{}#/live?tab=gossip", cluster.url(0)), VIEWPORT).await;
     wait_for(&browser, RESULT).await;

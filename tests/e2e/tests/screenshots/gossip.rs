@@ -2,6 +2,7 @@
 
 use crate::{open, save_page, wait_for};
 use rumormill_e2e::{Browser, Cluster, Viewport};
+use rumormill_testkit::cluster::use_default_cluster;
 
 const VIEWPORT: Viewport = Viewport { height: 700, ..Viewport::DESKTOP };
 
@@ -25,6 +26,7 @@ async fn wait_for_title(browser: &Browser, part: &str) {
 
 #[tokio::test]
 async fn race() {
+    use_default_cluster();
     let (_cluster, browser) = open_topic("spread", 15, &[]).await;
     wait_for_title(&browser, "All 15 nodes").await;
     press(&browser, "race").await;
@@ -34,6 +36,7 @@ async fn race() {
 
 #[tokio::test]
 async fn bucket() {
+    use_default_cluster();
     let (_cluster, browser) = open_topic("bucket", 15, &[]).await;
     press(&browser, "burst").await;
     wait_for(&browser, "[data-member=n02]:is([data-label='1'], [data-label='2'])").await;
@@ -43,6 +46,7 @@ async fn bucket() {
 
 #[tokio::test]
 async fn health() {
+    use_default_cluster();
     let (_cluster, browser) = open_topic("health", 5, &[]).await;
     press(&browser, "crash-one").await;
     wait_for_title(&browser, "All 4 peers know").await;
@@ -51,6 +55,7 @@ async fn health() {
 
 #[tokio::test]
 async fn partition() {
+    use_default_cluster();
     let (_cluster, browser) = open_topic("counter", 5, &[]).await;
     press(&browser, "split").await;
     wait_for(&browser, "[data-testid=gossip-heal]").await;

@@ -4,11 +4,13 @@ use crate::{LIMIT, open, save, save_page, wait_for};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Cluster, Guard, Viewport, settings, shell, temp_dir, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::{Value, json};
 use std::fs;
 
 #[tokio::test]
 async fn overview_and_keys() {
+    use_default_cluster();
     let mut cluster = Cluster::with_key(5, &[]).await;
     cluster.use_token_named("alice");
     put(&cluster, "auth/session-minutes", json!(30)).await;
@@ -36,6 +38,7 @@ async fn overview_and_keys() {
 
 #[tokio::test]
 async fn fleet() {
+    use_default_cluster();
     let cluster = Cluster::with_key(30, &[]).await;
     let temporary = temp_dir();
     let directory = temporary.path();

@@ -2,6 +2,7 @@
 
 use crate::output::Example;
 use crate::{Running, shell_command, text, until};
+use rumormill_testkit::cluster::use_default_cluster;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -26,6 +27,8 @@ const INTERNET: &str = "mount -t tmpfs none /run
 /// Runs the test called `name` again in a namespace that has no route to any other network, where it calls `test`.
 pub(crate) fn in_namespace(name: &str, test: fn()) {
     if std::env::var_os(INSIDE).is_some() {
+        // No other test can reach this network, and the manual's commands choose their own cluster.
+        use_default_cluster();
         run(INTERNET);
         return test();
     }

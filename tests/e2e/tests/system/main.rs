@@ -29,6 +29,7 @@ mod terminal;
 mod tutorial;
 
 use libtest_mimic::{Completion, Trial};
+use rumormill_testkit::cluster::use_new_cluster;
 use rumormill_testkit::fixture;
 use rumormill_testkit::testing::*;
 use std::process::{Command, ExitCode};
@@ -207,6 +208,7 @@ fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
         if !Command::new("sh").args(["-c", requirement.probe]).output()?.status.success() {
             return Ok(Completion::ignored_with(format!("needs {}", requirement.description)));
         }
+        use_new_cluster();
         test();
         Ok(Completion::Completed)
     })

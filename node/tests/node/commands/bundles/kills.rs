@@ -1,5 +1,6 @@
 use super::{APPLY, SYNC, machine, start_sync};
 use crate::commands::LIMIT;
+use rumormill_testkit::cluster::in_same_cluster;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -72,7 +73,11 @@ fn deploy_with_kills(name: &str, keeps_directory: bool) -> u64 {
 #[ignore = "second tier"]
 fn two_hundred_deployments_with_kills_never_mix_versions() {
     let machines: Vec<_> = (0..MACHINES)
-        .map(|number| thread::spawn(move || deploy_with_kills(&format!("kills-{number}"), number % 2 == 1)))
+        .map(|number| {
+            thread::spawn(in_same_cluster(move || {
+                deploy_with_kills(&format!("kills-{number}"), number % 2 == 1)
+            }))
+        })
         .collect();
     let early_kills: u64 =
         machines.into_iter().map(|machine| machine.join().expect("no version was mixed")).sum();

@@ -4,6 +4,7 @@ use super::revisions::send;
 use super::{APPLY, DRIFT_LIMIT, SERVICE, SYNC, machine, start_sync, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{free_ports, until_within};
+use rumormill_testkit::cluster::in_same_cluster;
 use serde_json::json;
 use std::time::Duration;
 
@@ -25,7 +26,9 @@ fn halt_holds_a_returning_machine_until_it_is_lifted() {
     let apply = format!("{APPLY} --no-canaries --max-failures 1 --spread 1ms");
     let advice = "rumormill deploy apply --retry ORIGINAL_OPTIONS shop/conf SOURCE_DIR`; to give it";
     let _failing_sync = std::thread::scope(|scope| {
-        scope.spawn(|| failing.fails(&format!("echo two > src/conf; {apply} --wait 2"), 5, advice));
+        scope.spawn(in_same_cluster(|| {
+            failing.fails(&format!("echo two > src/conf; {apply} --wait 2"), 5, advice)
+        }));
         // A pass before the failure adds free places, so that only the halt can hold the returning machine.
         passing.holds("live/conf", "two\n");
         failing.run(&format!("{apply} --wait 1"));

@@ -14,6 +14,7 @@ use crate::servers::Server;
 use crate::until;
 use differences::{Detail, is_network_check};
 use generate::{Request, Targets, UNRUNNABLE_CHECK};
+use rumormill_testkit::cluster::in_same_cluster;
 use serde_json::{Value, json};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -58,7 +59,7 @@ pub(crate) fn random_requests_have_the_same_effect_as_in_consul() {
     let targets = &Targets { open: server.address, closed: closed.local_addr().expect("an address") };
     thread::scope(|scope| {
         for number in 0..PAIRS {
-            scope.spawn(move || run_pair(number, targets));
+            scope.spawn(in_same_cluster(move || run_pair(number, targets)));
         }
     });
 }

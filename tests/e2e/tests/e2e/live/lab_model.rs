@@ -6,6 +6,7 @@ use super::page::{
 };
 use crate::lab::page::{self as lab, by_testid, click};
 use rumormill_e2e::until;
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
@@ -29,7 +30,9 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     open_tab(&browser, "gossip").await;
     view(&browser, "ring").await;
     click(&browser, "live-lab-copy").await;
-    let note = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
+    let note = browser
+        .text("[data-testid=lab-model]", |text| text.contains(&format!("cluster {}", cluster_name())))
+        .await;
     assert!(note.starts_with("This is a model, not a prediction."), "{note}");
     assert!(
         note.contains("4 nodes (1 down, simulated as a crash at the start)")

@@ -7,6 +7,7 @@ use super::page::{
 };
 use crate::lab::page::{TAB, by_testid, click, focused, press};
 use rumormill_e2e::{Browser, Cluster, FileServer, Server, Viewport, free_address, settings};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 
 const TABS: [(&str, &str); 6] = [
@@ -31,8 +32,12 @@ async fn tabs_have_urls_and_released_links_open() {
     for (tab, title) in &TABS[1..] {
         open_tab(&browser, tab).await;
         wait_for_script(&browser, "return location.hash", json!(format!("{base}&tab={tab}"))).await;
-        wait_for_script(&browser, "return document.title", json!(format!("{title} · rumormill · Rumormill")))
-            .await;
+        wait_for_script(
+            &browser,
+            "return document.title",
+            json!(format!("{title} · {} · Rumormill", cluster_name())),
+        )
+        .await;
         wait_for_element(&browser, &format!("[data-testid=live-tab-{tab}][aria-current=page]")).await;
     }
     for (tab, _) in TABS[..5].iter().rev() {

@@ -6,6 +6,7 @@ use super::page::{
 use crate::lab::page::{by_testid, click, step, view};
 use reqwest::Method;
 use rumormill_e2e::{Browser, until};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 use std::time::Duration;
 
@@ -40,7 +41,9 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     click_in_menu(&browser, "live-share").await;
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
-    let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
+    let facts = browser
+        .text(&in_replay("recording-facts"), |text| text.contains(&format!("cluster {}", cluster_name())))
+        .await;
     assert!(facts.contains("3 members, collected through n1"), "{facts}");
     browser.text(&in_replay("hint"), |text| text == "Latest incident: n4 is down").await;
     view(&browser, "table").await;

@@ -11,6 +11,7 @@ use super::page::{
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, Server, free_address, shell, until};
+use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 
 /// Serves the dashboard with Python, and connects to the node at `address`, which demands a credential.
@@ -310,11 +311,11 @@ async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
         open_tab(&browser, "gossip").await;
         view(&browser, "ring").await;
         click(&browser, "live-lab-copy").await;
-        wait_for_text(&browser, "lab-model", &["cluster rumormill"]).await;
+        wait_for_text(&browser, "lab-model", &[&format!("cluster {}", cluster_name())]).await;
         go_to("live").await;
         click_in_menu(&browser, "live-share").await;
         click(&browser, "live-replay").await;
-        wait_for_text(&browser, "recording-facts", &["cluster rumormill"]).await;
+        wait_for_text(&browser, "recording-facts", &[&format!("cluster {}", cluster_name())]).await;
 
         go_to("live").await;
         if is_revoked {
@@ -332,7 +333,10 @@ async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
             go_to(section).await;
             wait_for_element(&browser, &by_testid(section)).await;
         }
-        let has_data = "return /-secret|app\\/code|cluster rumormill/.test(document.body.textContent)";
+        let has_data = &format!(
+            "return /-secret|app\\/code|cluster {}/.test(document.body.textContent)",
+            cluster_name()
+        );
         wait_for_script(&browser, has_data, json!(false)).await;
         assert_eq!(count(&browser, &by_testid("live-confirm")).await, 0);
     }
