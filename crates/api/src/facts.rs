@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 /// The response of `GET trace/facts`.
 ///
 /// On `/observe`, the same object is the field `facts` of a `trace` message, and of the replies to the queries
-/// `past` and `recent`. That field is absent if the node's version does not record facts.
+/// `past` and `recent`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -32,7 +32,7 @@ impl FactList {
 
 /// A request on `/observe` for the time at which a member applied a write.
 ///
-/// The reply is an [`ArrivalView`](crate::ArrivalView). Nodes before version 0.2.0 reject the request.
+/// The reply is an [`ArrivalView`](crate::ArrivalView).
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -136,8 +136,7 @@ impl DeploymentIncident {
     /// The `kind` of a service that fails on online leaves.
     pub const OUTAGE: &str = "outage";
 
-    /// Returns the present drift of a key, without its detail and its start. Clients also call this for a node of 0.4.0, which
-    /// has an inventory but does not record its incidents.
+    /// Returns the present drift of a key, without its detail and its start.
     #[doc(hidden)]
     pub fn of_drift(view: &DeploymentView) -> Option<Self> {
         let mut nodes = Vec::new();

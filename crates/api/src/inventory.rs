@@ -234,7 +234,7 @@ pub enum MachineHealth {
     Maintenance,
     /// An instance is degraded.
     Degraded,
-    /// An instance is down. A leaf or hub of 0.5.0 also reports the previous two in this way.
+    /// An instance is down.
     Down,
     /// A health that this version does not know.
     #[serde(other)]
@@ -326,7 +326,7 @@ pub enum MachineCause {
     /// `render` could not update its file or its service.
     Render,
     /// The service failed when the files of the previous bundle were removed, or it still holds their directory.
-    OldFiles = 12,
+    OldFiles,
     /// The machine could no longer open a connection to a seed or hub, or accept one from a peer.
     NewConnection,
     /// The new values of the registers that the templates read failed their trial.
@@ -334,8 +334,7 @@ pub enum MachineCause {
     /// The machine's node lacks chunks of the bundle. The state is `pending`, unless the bundle is already installed.
     Chunks,
     /// A cause that this version does not know.
-    // Programs can cast a variant to its discriminant, so this one keeps that of 0.4.0.
     #[default]
     #[serde(other)]
-    Unknown = 11,
+    Unknown,
 }

@@ -247,7 +247,7 @@ pub struct Gone {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum PeerQuery {
-    /// Returns the member list, like `GET members`. From version 0.2.0 on, the field `status` contains the
+    /// Returns the member list, like `GET members`. The field `status` contains the
     /// response of `GET status`.
     Members,
     /// Returns all known services, like `GET services`.
@@ -307,7 +307,7 @@ pub struct PastView {
     #[serde(deserialize_with = "known_records")]
     pub records: Vec<TraceRecord>,
     /// Offset of the member's clock from the observed node's clock, in microseconds. Positive if the member
-    /// is ahead. `None` if the member's version does not report its time.
+    /// is ahead. `None` if it is unknown.
     pub ahead_us: Option<i64>,
     /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,
@@ -337,7 +337,7 @@ pub struct ArrivalView {
     /// The peer that sent the change. `None` if the member made the write itself.
     pub from: Option<NodeId>,
     /// Offset of the member's clock from the observed node's clock, in microseconds. Positive if the member
-    /// is ahead. `None` if the member's version does not report its time.
+    /// is ahead. `None` if it is unknown.
     pub ahead_us: Option<i64>,
     /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,

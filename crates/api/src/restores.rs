@@ -5,15 +5,15 @@ use rumormill_core::Kind;
 use serde::{Deserialize, Serialize};
 
 /// The header with which `PUT keys/{key}` keeps the order of a value's fields, and the digits of its integers. Its value is
-/// `true`. Versions before 0.6.0 ignore it.
+/// `true`.
 pub const AS_WRITTEN_HEADER: &str = "rumormill-as-written";
 
 /// The response of `POST restores`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreStart {
-    /// Whether this request has begun an epoch, so that the cluster now holds back older nodes. Null before version 0.6.0.
-    pub began_epoch: Option<bool>,
+    /// Whether this request has begun an epoch, so that the cluster now holds back nodes with older data.
+    pub began_epoch: bool,
 }
 
 /// Request body of `POST restores/{key}`.

@@ -25,7 +25,7 @@ pub const FLOOD_INTERVAL_MS: u64 = 2_000;
 /// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
 pub const WRITER_RANDOM_BITS: u32 = 15;
 
-/// A request on `/observe`, whose reply is a [`Sample`]. Nodes before version 0.6.0 reject it, but can be sampled.
+/// A request on `/observe`, whose reply is a [`Sample`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SampleRequest {
@@ -38,7 +38,6 @@ pub struct SampleRequest {
     /// The node to look up in the member's member list.
     pub subject: Option<NodeId>,
     /// Requests the member's [`Activity`] after this position, which makes the member trace its messages for ten seconds.
-    /// Nodes before version 0.7.0 reject this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Cursor>,
 }
@@ -74,7 +73,7 @@ pub struct Sample {
 /// The messages and changes of a member since the previous sample.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
-    /// The time of the sample on the member's clock, in microseconds since the Unix epoch. It is zero for a member of 0.1.0.
+    /// The time of the sample on the member's clock, in microseconds since the Unix epoch.
     pub at_us: u64,
     /// The cursor for the next request.
     pub cursor: Cursor,

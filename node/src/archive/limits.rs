@@ -17,7 +17,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The limits of an archive within a bundle or a request. 0.4.0 rejects anything larger.
+    /// The limits of an archive within a bundle or a request.
     pub(super) const INLINE: Self = Self { files_max: 1_000, bytes_max: 2 << 20 };
 
     /// The limits of an archive in chunks. Every member keeps up to three of them in memory.

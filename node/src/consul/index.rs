@@ -119,7 +119,7 @@ mod tests {
         assert_eq!(index.next(0), BlockingIndex::first(0));
     }
 
-    /// Nodes of 0.2.0 hash a listing in one piece.
+    /// A listing is hashed in pages, whose sizes can differ between nodes.
     #[test]
     fn fingerprint_does_not_depend_on_how_content_is_split() {
         for length in [0, 10, 200, 250, 5_000] {

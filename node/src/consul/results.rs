@@ -27,7 +27,7 @@ pub(super) fn node_check_result(result: &CheckResult) -> CheckResult {
 pub(super) fn instance_check_results(view: &InstanceView, node_checks: &[CheckResult]) -> Vec<CheckResult> {
     let (health, output) = view.own_health();
     let combined = if view.maintenance.is_some() { Health::Down } else { health };
-    // Version 0.2.0 relays only the combined health. The results must never look better than that.
+    // The results must never look better than the combined health.
     let are_complete = view.checks.iter().chain(node_checks).any(|result| result.health >= combined);
     let mut results = view.checks.clone();
     if results.is_empty() || !are_complete {

@@ -74,8 +74,7 @@ impl NodeHandle {
         self.request(PurgeKey { key: key.to_owned() }).await
     }
 
-    /// Like [`purge_history`](Self::purge_history), for all keys that start with `prefix`. A node of version 0.2.0
-    /// applies this purge only when it is upgraded.
+    /// Like [`purge_history`](Self::purge_history), for all keys that start with `prefix`.
     ///
     /// # Errors
     /// Also fails if the prefix is empty, or if no key can start with it.

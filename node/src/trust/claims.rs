@@ -12,8 +12,7 @@ const NAME_BYTES_MAX: usize = 64;
 /// Separates the items of a field in a token. It is valid in a bearer token and in a WebSocket subprotocol.
 const SEPARATOR: &str = "~";
 
-/// The third item of a token's name field, which grants the rollback of bundles. Releases before 0.5.0 fail to decode a third
-/// item, and reject the token.
+/// The third item of a token's name field, which grants the rollback of bundles.
 const ROLLBACK_CLAIM: &str = "rollback";
 
 /// The string is not a valid name for a token.
@@ -23,8 +22,6 @@ const ROLLBACK_CLAIM: &str = "rollback";
 pub struct InvalidTokenName;
 
 /// The role, name and scope of an access token. Sign them with [`Keys::token_with`](super::Keys::token_with).
-///
-/// Releases before 0.2.0 reject a token that has a name or a scope.
 ///
 /// # Examples
 ///
@@ -80,7 +77,7 @@ impl Claims {
     }
 
     /// Lets a read token act as a consumer in the [rollouts](crate::rollouts) of `service`. Its holder can then confirm or
-    /// reject the staged values in its scope. Releases before 0.3.0 reject such a token.
+    /// reject the staged values in its scope.
     ///
     /// # Errors
     /// Fails if `service` is not a valid name for a service.
@@ -90,7 +87,7 @@ impl Claims {
     }
 
     /// Lets a write token list and roll back the revisions of the bundles in its scope. Its holder can then read the files
-    /// of earlier bundles. The claim has no effect with another role. Releases before 0.5.0 reject such a token.
+    /// of earlier bundles. The claim has no effect with another role.
     #[must_use]
     pub fn with_rollback(self) -> Self {
         Self { can_roll_back: true, ..self }

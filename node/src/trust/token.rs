@@ -7,9 +7,6 @@
 //! ```text
 //! rmt1.KEY.ROLE.FROM.UNTIL.ID[.NAME.PREFIXES][.NODE].SIGNATURE
 //! ```
-//!
-//! Releases before 0.2.0 allow at most one field between the ID and the signature. They therefore reject a token
-//! that has a name or a scope, but can still revoke it.
 
 use super::claims::Claims;
 use super::key::Keys;
@@ -442,7 +439,6 @@ mod tests {
             assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
             assert_eq!(ours.derive_token_for_node(&derived, &node("a")), None);
             assert!(derived.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)));
-            // Nodes before 0.2.0 accept only 7 or 8 fields.
             assert_eq!([&token, &derived].map(|token| token.split('.').count()), [9, 10]);
             ours.revoke(token.parse().expect("its id"));
             assert_eq!(verify(&derived, &longest), Err(BadToken::Revoked));

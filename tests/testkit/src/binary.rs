@@ -58,13 +58,6 @@ impl Binary {
     pub fn run(&self, arguments: &str) -> Result<String> {
         stdout_of(self.command().args(arguments.split(' ')))
     }
-
-    /// Returns the version, such as `0.2.0`.
-    pub fn version(&self) -> Result<String> {
-        let output = self.run("--version")?;
-        let version = output.split_whitespace().nth(1).context("the binary printed no version")?;
-        Ok(version.to_owned())
-    }
 }
 
 /// Makes a command keep its default key file and its default data directories in `home`, without any opt-out.

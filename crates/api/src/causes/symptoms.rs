@@ -162,7 +162,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
     };
     match &view.service {
         Some(id) if !state.is_only_recorded() => {
-            // Older nodes record only the ID of the instance.
+            // Without a recorded name, the service is found through the ID of the instance.
             let name = view.service_name.as_ref().or_else(|| {
                 let mut on_node = input.instances.iter().filter(|instance| instance.node == view.node);
                 Some(&on_node.find(|instance| instance.id == *id)?.name)

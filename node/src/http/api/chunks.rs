@@ -15,7 +15,7 @@ use rumormill_api::Role;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-/// The other reason for which a chunk is reported as missing. Released clients expect that status when a deployment replaces
+/// The other reason for which a chunk is reported as missing. Clients expect that status when a deployment replaces
 /// the bundle that they are reading.
 pub(in crate::http) const RESTRICTED_CHUNKS: &str = "the bundle is not in use, so that reading it requires the role 'admin' or a write token with the rollback claim";
 

@@ -57,7 +57,7 @@ pub(in crate::http) fn routes() -> Routes {
 async fn begin_restore(reader: ScopedReader) -> Result<Json<RestoreStart>, Failure> {
     let request = BeginRestore { is_scoped: reader.scope().is_limited() };
     let mut start = RestoreStart::default();
-    start.began_epoch = Some(reader.node().request(request).await?);
+    start.began_epoch = reader.node().request(request).await?;
     Ok(Json(start))
 }
 

@@ -22,7 +22,7 @@ pub(in crate::http) struct ServiceQuery {
     /// Each is `NAME` or `NAME=VALUE`.
     tags: Vec<String>,
     selects_healthiest: bool,
-    /// The first unknown parameter. Releases before 0.3.0 accept any parameter, so it is not an error.
+    /// The first unknown parameter. It is not an error.
     pub(in crate::http) unknown_parameter: Option<String>,
 }
 

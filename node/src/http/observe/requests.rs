@@ -117,8 +117,6 @@ impl Observer {
     }
 
     /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
-    ///
-    /// Released dashboards match on the prefix "not a request", so it must not change.
     async fn reject_malformed_request(
         &mut self,
         text: &str,

@@ -134,7 +134,7 @@ fn only_a_plain_restore_without_a_scope_begins_an_epoch() {
     fixture.run(
         "rumormill restore export && rumormill restore file --import && rumormill restore file --dry-run",
     );
-    // The command of 0.5.0 sends this request with any token.
+    // The node ignores the announcement of a client with a scope.
     let scoped = rumormill_node::client::Client::new(&fixture.node.url)
         .expect("a URL")
         .with_token(&token)

@@ -83,7 +83,7 @@ async fn set_converges_under_random_partitions_and_restarts() {
 }
 
 /// Two outbound-only nodes can reach each other only through the relay, whose crashes partition them. `cargo xtask released`
-/// runs this test with each release since 0.4.0 as the relay.
+/// runs this test with the latest release as the relay.
 #[tokio::test]
 async fn set_converges_through_a_relay() {
     let relay_binary = std::env::var_os("TEST_RELAY_BINARY").map_or_else(program, Into::into);

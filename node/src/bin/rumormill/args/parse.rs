@@ -87,7 +87,7 @@ pub(crate) fn expand_home_in_words(words: &[String]) -> Result<Box<[String]>, &'
 /// Parses a path and expands a leading `~`. Shells do not expand `~` after `=`, in quotes or in files. A path
 /// that starts with `$` is rejected as an unexpanded environment variable.
 pub(crate) fn path_with_home_expanded(given: &OsStr) -> Result<PathBuf, String> {
-    // Use an existing path verbatim, for compatibility with earlier versions that did no expansion.
+    // An existing path is used verbatim, because its name may really start with `~` or `$`.
     if Path::new(given).exists() {
         return Ok(given.into());
     }

@@ -25,8 +25,6 @@ pub(in crate::http) struct MemberCache(Arc<Mutex<BTreeMap<NodeId, CachedMember>>
 #[derive(Debug, Clone)]
 pub(super) struct CachedMember {
     pub(super) client: Client,
-    /// Whether the member is older than version 0.7.0.
-    pub(super) lacks_sample_route: bool,
     clock: Option<ClockOffsetEstimate>,
     created_at: Instant,
 }
@@ -49,8 +47,7 @@ impl MemberCache {
 
     /// Returns a new entry, and keeps it unless the cache is full.
     pub(super) fn insert(&self, member: &NodeId, client: Client) -> CachedMember {
-        let cached =
-            CachedMember { client, lacks_sample_route: false, clock: None, created_at: Instant::now() };
+        let cached = CachedMember { client, clock: None, created_at: Instant::now() };
         let mut members = self.lock();
         if members.len() < MEMBERS_MAX {
             members.insert(member.clone(), cached.clone());
@@ -61,12 +58,6 @@ impl MemberCache {
     pub(super) fn record_clock(&self, member: &NodeId, clock: ClockOffsetEstimate) {
         if let Some(cached) = self.lock().get_mut(member) {
             cached.clock = Some(clock);
-        }
-    }
-
-    pub(super) fn record_missing_sample_route(&self, member: &NodeId) {
-        if let Some(cached) = self.lock().get_mut(member) {
-            cached.lacks_sample_route = true;
         }
     }
 

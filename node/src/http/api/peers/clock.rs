@@ -52,7 +52,7 @@ pub(super) async fn estimate_clock_offset(
     node: &NodeHandle,
     client: &Client,
 ) -> Result<ClockOffsetEstimate, ClockError> {
-    let mut best = ClockOffsetEstimate { peer_ahead_us: None, error_bound_us: 0 };
+    let mut best = ClockOffsetEstimate { peer_ahead_us: None, error_bound_us: u64::MAX };
     for _ in 0..CLOCK_READINGS {
         let requested_at = Instant::now();
         let own = node.status().await?;
@@ -61,9 +61,7 @@ pub(super) async fn estimate_clock_offset(
         let remote: StatusView = client.get("status").await?;
         let remote = ClockSample::new(remote.at_us, requested_at);
         let read = offset_between(own, remote)?;
-        if read.peer_ahead_us.is_some()
-            && (best.peer_ahead_us.is_none() || read.error_bound_us < best.error_bound_us)
-        {
+        if read.error_bound_us < best.error_bound_us {
             best = read;
         }
     }
@@ -74,9 +72,6 @@ pub(super) async fn estimate_clock_offset(
 /// round trips.
 fn offset_between(own: ClockSample, remote: ClockSample) -> Result<ClockOffsetEstimate, ClockError> {
     let within_us = micros((own.round_trip + remote.round_trip) / 2).max(1);
-    if remote.at_us == 0 {
-        return Ok(ClockOffsetEstimate { peer_ahead_us: None, error_bound_us: within_us });
-    }
     let here = own.at_us.saturating_add(micros(remote.midpoint().saturating_duration_since(own.midpoint())));
     if remote.at_us.abs_diff(here) > APART_MAX_US {
         return Err(ClockError::Implausible { remote_us: remote.at_us, own_us: here });
@@ -120,7 +115,6 @@ mod tests {
             let (ahead_us, within_us) = ahead(40_000, early_or_late).unwrap();
             assert!(ahead_us.unwrap().unsigned_abs() <= within_us, "{ahead_us:?} within {within_us}");
         }
-        assert_eq!(ahead(0, 0), Some((None, 100)), "older versions do not report their time");
     }
 
     #[test]

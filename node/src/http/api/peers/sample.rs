@@ -59,12 +59,6 @@ async fn read_sample(
         sample.demo = reader.node().0.demo.as_ref().map(|demo| demo.status.borrow().clone());
         return Ok(sample);
     };
-    if !peer.lacks_sample_route() {
-        let path = format!("trace/sample?request={}", query_value(to_json(request).0.get()));
-        if let Some(sample) = peer.get_if_supported(&path).await? {
-            return Ok(reader.redact(sample)?);
-        }
-        cache.record_missing_sample_route(&request.member);
-    }
-    take_sample(&source, request).await
+    let path = format!("trace/sample?request={}", query_value(to_json(request).0.get()));
+    Ok(reader.redact(peer.get(&path).await?)?)
 }

@@ -1,7 +1,7 @@
 //! Reads a member's data, from this node's driver or from the member's HTTP API.
 //!
-//! A member receives the observer's role but not its scope, which a node before 0.2.0 would ignore. Each response that can
-//! describe keys therefore passes through the observer's reader.
+//! A member receives the observer's role but not its scope. Each response that can describe keys therefore passes
+//! through the observer's reader.
 
 use super::cache::{CachedMember, MemberCache};
 use super::clock;
@@ -10,7 +10,7 @@ use crate::handle::{NodeHandle, Stopped};
 use crate::http::api::config;
 use crate::http::api::trace;
 use crate::read::{ReadInterrupted, ScopedReader};
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use rumormill_agent::observe::{ClockOffsetEstimate, FactFilter, QueryError, QuerySource, seen_sequence};
 use rumormill_api::{
     FactList, IncidentList, InstanceList, MemberList, MemberView, MinuteList, Role, SeenView, StatusView,
@@ -46,25 +46,7 @@ pub(super) struct Peer<'a> {
 }
 
 impl Peer<'_> {
-    pub(super) fn lacks_sample_route(&self) -> bool {
-        self.member.lacks_sample_route
-    }
-
-    /// Returns `None` if the member's version does not have the route.
-    pub(super) async fn get_if_supported<T: DeserializeOwned>(
-        &self,
-        path: &str,
-    ) -> Result<Option<T>, QueryError> {
-        let request = async {
-            match self.member.client.get(path).await {
-                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
-                response => response.map(Some),
-            }
-        };
-        self.await_response(request).await
-    }
-
-    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, QueryError> {
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, QueryError> {
         self.await_response(self.member.client.get(path)).await
     }
 
@@ -177,7 +159,7 @@ impl QuerySource for QueriedMember<'_> {
             return Ok(Some(trace::matching_facts(self.reader, filter).await?));
         };
         let path = format!("trace/facts?{}", to_query_string(&filter));
-        let Some(facts) = peer.get_if_supported(&path).await? else { return Ok(None) };
+        let facts = peer.get(&path).await?;
         Ok(Some(self.reader.redact(facts)?))
     }
 

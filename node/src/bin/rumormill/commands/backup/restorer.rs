@@ -148,7 +148,7 @@ impl RestoreTarget for Restorer<'_> {
     async fn begin(&self) -> anyhow::Result<()> {
         let error = match self.client.send::<RestoreStart>(Method::POST, "restores", None::<&()>).await {
             Ok(start) => {
-                if start.began_epoch == Some(true) {
+                if start.began_epoch {
                     eprintln!(
                         "note: this restore begins an epoch: the cluster now holds back nodes whose data is older than its own (see \
                          `rumormill held`); to add this node to a running cluster instead, start it empty again and let it join, which copies the data"
