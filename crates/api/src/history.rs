@@ -2,10 +2,10 @@
 //!
 //! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
 
-use crate::exact::Json;
+use crate::json::{Json, deserialize_present};
 use crate::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::NodeId;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 /// Response to `GET history/keys/{key}`: the versions of a register that the responding node has seen.
 #[non_exhaustive]
@@ -138,11 +138,6 @@ pub struct VersionView {
     pub state: VersionState,
     /// Whether versions may be missing directly before this one.
     pub gap_before: bool,
-}
-
-/// Deserializes a present field as `Some` even if it is `null`, which is a valid value.
-pub(crate) fn deserialize_present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(field).map(Some)
 }
 
 /// The state of a version.

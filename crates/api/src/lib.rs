@@ -40,6 +40,7 @@ pub mod room;
 pub mod sample;
 #[doc(hidden)]
 pub mod shell;
+mod json;
 mod status;
 mod sync;
 pub mod values;

@@ -2,8 +2,8 @@
 //!
 //! These Rust types are internal, and are not covered by the compatibility promise.
 
-use crate::exact::Json;
 use crate::inventory::{MachineCause, MachineState};
+use crate::json::Json;
 use serde::{Deserialize, Serialize};
 
 /// Body of `PUT inventory`.

@@ -1,6 +1,6 @@
 //! The requests with which `rumormill restore` announces itself, and writes what ordinary writes cannot.
 
-use crate::exact::Json;
+use crate::json::Json;
 use rumormill_core::Kind;
 use serde::{Deserialize, Serialize};
 

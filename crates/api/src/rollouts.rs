@@ -2,8 +2,7 @@
 //!
 //! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
 
-use crate::exact::Json;
-use crate::history::deserialize_present;
+use crate::json::{Json, deserialize_present};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;

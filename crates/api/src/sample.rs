@@ -1,7 +1,7 @@
 //! The request with which the dashboard's Gossip tab reads one member. This module is internal, and can change in any version.
 
 use crate::demo::gossip::DemoStatus;
-use crate::exact::Json;
+use crate::json::Json;
 use rumormill_core::{LimiterConfig, MessageKind, NodeId, Status, Strategy};
 use serde::{Deserialize, Serialize};
 

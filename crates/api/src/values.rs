@@ -3,8 +3,9 @@
 //! By default a value is a `serde_json::Value`. The types in [`exact`](crate::exact) keep it as raw JSON text, so that numbers
 //! lose no precision.
 
+use crate::json::deserialize_present;
 use rumormill_core::{Kind, NodeId};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// Response to `GET keys?prefix=&limit=&after=`.
@@ -144,13 +145,6 @@ struct SetChangeFields<V> {
     add: Option<V>,
     #[serde(default, deserialize_with = "deserialize_present")]
     remove: Option<V>,
-}
-
-/// Deserializes a present field as `Some` even if it is `null`, which is a valid set element.
-fn deserialize_present<'de, V: Deserialize<'de>, D: Deserializer<'de>>(
-    field: D,
-) -> Result<Option<V>, D::Error> {
-    V::deserialize(field).map(Some)
 }
 
 impl<V> TryFrom<SetChangeFields<V>> for SetChange<V> {

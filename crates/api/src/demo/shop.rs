@@ -1,6 +1,6 @@
 //! The machines of the demo, and the behaviour of the shop that each of them runs.
 
-use crate::exact::Json;
+use crate::json::Json;
 use crate::rollouts::{ConsumerBody, ConsumerView, RolloutRequest};
 use rumormill_core::NodeId;
 use serde::Deserialize;

@@ -4,7 +4,7 @@
 //! same sampling code, which also measures the outages.
 
 use super::shop::{CONFIG_KEY, MACHINE_COUNT, SPLIT_KEYS, machine_index, parse_config};
-use crate::exact::Json;
+use crate::json::Json;
 use rumormill_core::store::{Fact, Key, Reading};
 use rumormill_core::{Engine, Instant, Store};
 use serde::{Deserialize, Serialize};
