@@ -226,7 +226,7 @@ fn fast_build_starts_the_demo_immediately_and_shows_no_page() {
 #[test]
 fn help_and_manual_demo_show_no_page() {
     for flag in ["--help", "-h", "--manual"] {
-        let run = Run::start_without_terminal(flag, &format!("demo {flag}"), 0);
+        let run = Run::start_without_terminal(&format!("demo {flag}"), 0);
         run.wait_for_text("commands", "build-demo\n");
         run.end("build-demo", 0);
         run.wait_for_text("commands", &format!("demo {flag}\n"));
