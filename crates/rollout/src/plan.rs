@@ -111,13 +111,6 @@ pub struct Options {
     pub known_purge_us: Option<u64>,
 }
 
-impl Options {
-    /// Returns `true` if a participant that runs 0.3.0 would not do what the operator has requested.
-    pub fn needs_upgraded_participants(&self) -> bool {
-        self.warm_up.is_some() || self.repairs
-    }
-}
-
 /// The credential that started a rollout.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Starter {

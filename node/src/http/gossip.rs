@@ -12,6 +12,7 @@ use crate::clock;
 use crate::handle::JoinError;
 use crate::net::address::GOSSIP_PATH;
 use crate::net::link::socket_config;
+use crate::net::user_agent::peer_version;
 use crate::runtime::driver::{AcceptedConnection, Acceptor};
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::tls::ChannelBinding;
@@ -48,6 +49,7 @@ async fn gossip(
     request: Request,
 ) -> Result<Response, Failure> {
     let is_page = request.headers().contains_key(header::ORIGIN);
+    let peer_version = peer_version(request.headers().get(header::USER_AGENT));
     let binding = request.extensions().get::<ChannelBinding>().cloned();
     let upgrade = validate_upgrade(request, "the gossip endpoint for Rumormill nodes", SUBPROTOCOLS)?;
     if acceptor.is_closed() {
@@ -81,6 +83,7 @@ async fn gossip(
                 remote_addr: remote,
                 credential,
                 browser_peer,
+                peer_version,
             })
             .await;
     });

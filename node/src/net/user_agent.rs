@@ -6,3 +6,8 @@ use hyper::header::HeaderValue;
 
 pub(crate) const USER_AGENT: HeaderValue =
     HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
+
+/// Returns the version in a peer's `User-Agent` or `Server` header, unless another product has sent that.
+pub(crate) fn peer_version(header: Option<&HeaderValue>) -> Option<String> {
+    Some(header?.to_str().ok()?.strip_prefix("rumormill/")?.to_owned())
+}

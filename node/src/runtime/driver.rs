@@ -74,6 +74,9 @@ pub(crate) trait Logic: Send + 'static {
     /// Publishes an event that the driver has logged.
     fn on_event(&mut self, event: Event, now: Instant);
 
+    /// Receives the version of Rumormill that the peer of a new link runs.
+    fn on_peer_version(&mut self, _link: LinkId, _version: &str, _now: Instant) {}
+
     /// Records how long the logic took to process a message.
     fn record_latency(&mut self, _span: std::time::Duration) {}
 
@@ -91,6 +94,8 @@ pub(crate) struct AcceptedConnection {
     pub(crate) credential: Option<Credential>,
     /// The name of a browser client, which may send only its own updates.
     pub(crate) browser_peer: Option<NodeId>,
+    /// `None` if the peer did not report its version.
+    pub(crate) peer_version: Option<String>,
 }
 
 /// Passes accepted connections to a driver.
@@ -381,12 +386,15 @@ impl<L: Logic> Driver<L> {
     fn on_link_event(&mut self, report: LinkEvent) {
         let now = self.now();
         match report {
-            LinkEvent::Up { link, codec, clock_offset } => {
+            LinkEvent::Up { link, codec, clock_offset, peer_version } => {
                 if let Some(offset) = clock_offset {
                     self.peer_clocks.record_offset(offset.remote, offset.peer_ahead_us);
                 }
                 if let Some(LinkHandle { dialled_address: Some(address), .. }) = self.links.get(&link) {
                     self.dial_errors.remove(address);
+                }
+                if let Some(version) = peer_version {
+                    self.logic.on_peer_version(link, &version, now);
                 }
                 self.logic.handle(Input::LinkUp { link, codec }, now);
             }
@@ -447,10 +455,16 @@ impl<L: Logic> Driver<L> {
         }
     }
 
-    fn accept(
-        &mut self,
-        AcceptedConnection { socket, codec, progress, remote_addr, credential, browser_peer }: AcceptedConnection,
-    ) {
+    fn accept(&mut self, accepted: AcceptedConnection) {
+        let AcceptedConnection {
+            socket,
+            codec,
+            progress,
+            remote_addr,
+            credential,
+            browser_peer,
+            peer_version,
+        } = accepted;
         let LinkEnd { link, inbox, reports } = self.add_incoming_link(remote_addr);
         let span = debug_span!("link", id = %link_label(link), remote = %remote_addr);
         debug!(parent: &span, "accepted");
@@ -465,6 +479,9 @@ impl<L: Logic> Driver<L> {
         );
         self.link_tasks.spawn(carried.instrument(span));
         let now = self.now();
+        if let Some(version) = peer_version {
+            self.logic.on_peer_version(link, &version, now);
+        }
         let up = match browser_peer {
             Some(name) => Input::GuestUp { link, codec, name },
             None => Input::LinkUp { link, codec },
@@ -510,9 +527,16 @@ impl<L: Logic> Driver<L> {
             };
             // Sending fails only if the driver has exited.
             match outcome {
-                Ok(OutboundConnection { socket, codec, progress, credential, clock_offset }) => {
+                Ok(OutboundConnection {
+                    socket,
+                    codec,
+                    progress,
+                    credential,
+                    clock_offset,
+                    peer_version,
+                }) => {
                     debug!("connected");
-                    if reports.send(LinkEvent::Up { link, codec, clock_offset }).await.is_ok() {
+                    if reports.send(LinkEvent::Up { link, codec, clock_offset, peer_version }).await.is_ok() {
                         link::run_link(
                             link,
                             codec,

@@ -150,6 +150,10 @@ impl Logic for NodeLogic {
         self.events.on_event(event, self.agent.engine(), now);
     }
 
+    fn on_peer_version(&mut self, link: LinkId, version: &str, now: Instant) {
+        self.agent.handle_peer_version(link, version, now);
+    }
+
     fn record_latency(&mut self, span: std::time::Duration) {
         self.events.timings.message_handling.observe(span.as_secs_f64());
     }

@@ -58,7 +58,13 @@ async fn dial(network: Network, process: Process, address: Address, end: LinkEnd
         return local.report_down(LinkFailure::Refused, "connection refused").await;
     };
     for end in [&remote, &local] {
-        end.report(LinkEvent::Up { link: end.link, codec: Codec::Postcard, clock_offset: None }).await;
+        end.report(LinkEvent::Up {
+            link: end.link,
+            codec: Codec::Postcard,
+            clock_offset: None,
+            peer_version: None,
+        })
+        .await;
     }
     // These tasks outlive both drivers, as packets in transit outlive their sender.
     tokio::spawn(carry(network.clone(), inbox, local.clone(), remote.clone()));

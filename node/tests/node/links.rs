@@ -56,6 +56,37 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
 }
 
 #[tokio::test]
+async fn status_warns_of_a_member_before_0_7_until_it_is_upgraded() {
+    let node = start().await;
+    let connect = async |name: &str, generation: u64, product: &str| {
+        let headers = [("user-agent", product)];
+        let client = Client::try_connect(&node, "/gossip", Codec::Postcard.subprotocol(), &headers).await;
+        let mut client = client.expect("the node accepts the link");
+        let hello = Hello {
+            node: NodeId::new(name).expect("a valid name"),
+            generation: Generation(generation),
+            incarnation: Generation(generation).first_incarnation(),
+            ..hello()
+        };
+        client.send(Message::Binary(encode_hello(&hello, Codec::Postcard))).await;
+        holds(&node, &hello.node, Status::Alive).await;
+        client
+    };
+    let warnings = async || node.status().await.expect("a status").warnings;
+
+    let _supported = connect("supported", 1, "rumormill/0.7.0").await;
+    let _later = connect("later", 1, "rumormill/0.10.0").await;
+    let _unknown = connect("unknown", 1, "proxy/0.6.0").await;
+    let outdated = connect("outdated", 1, "rumormill/0.6.0").await;
+    let [warning] = &warnings().await[..] else { panic!("expected one warning") };
+    assert!(warning.ends_with("support: outdated; upgrade them to 0.7.0 first"), "{warning}");
+
+    drop(outdated);
+    let _upgraded = connect("outdated", 2, "rumormill/0.7.0").await;
+    until("the warning to end", async || warnings().await.is_empty().then_some(())).await;
+}
+
+#[tokio::test]
 async fn garbage_handshake_closes_link() {
     check(vec![Message::binary(vec![255; 100])], 4400, "malformed", "not a Rumormill handshake").await;
 }

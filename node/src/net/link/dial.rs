@@ -6,7 +6,7 @@ use crate::net::address::{self, GOSSIP_PATH, OutOfReach, pin_to_ip, split_pinned
 use crate::net::connector::{ConnectError, Connector, Route, Server, Transport};
 use crate::net::faults::NetworkPath;
 use crate::net::progress::ReadProgress;
-use crate::net::user_agent::USER_AGENT;
+use crate::net::user_agent::{USER_AGENT, peer_version};
 use crate::trust::{self, Credential, KEY, KeyProofs, NoKey, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_api::Problem;
@@ -39,6 +39,8 @@ pub(crate) struct OutboundConnection {
     pub(crate) credential: Option<Credential>,
     /// `None` if the peer did not report its time.
     pub(crate) clock_offset: Option<ClockOffset>,
+    /// `None` if the peer did not report its version.
+    pub(crate) peer_version: Option<String>,
 }
 
 /// A failed dial, with a message for the operator and, for network errors, a classification for the engine.
@@ -171,7 +173,9 @@ async fn shake_hands(
         ..DialError::from("the peer has none of this cluster's keys".to_owned())
     };
     let credential = introduction.verify_server_proof(response.headers()).map_err(no_key)?;
-    Ok(OutboundConnection { socket, codec: negotiated_codec(&response)?, progress, credential, clock_offset })
+    let codec = negotiated_codec(&response)?;
+    let peer_version = peer_version(response.headers().get(header::SERVER));
+    Ok(OutboundConnection { socket, codec, progress, credential, clock_offset, peer_version })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not

@@ -55,7 +55,7 @@ pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) enum LinkEvent {
     /// An outbound link is established. See [`OutboundConnection::clock_offset`].
-    Up { link: LinkId, codec: Codec, clock_offset: Option<ClockOffset> },
+    Up { link: LinkId, codec: Codec, clock_offset: Option<ClockOffset>, peer_version: Option<String> },
     /// A frame was received.
     Received { link: LinkId, frame: Bytes },
     /// A frame is arriving slowly.

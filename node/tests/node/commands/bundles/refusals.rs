@@ -2,9 +2,8 @@ use super::{APPLY, SERVICE, SYNC, deploy, machine, start_sync, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{text, until};
 use hyper::Method;
-use rumormill_node::client::Client;
 use rumormill_testkit::testing::free_ports;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
@@ -146,39 +145,6 @@ fn options_are_stored_and_named_if_they_differ() {
     assert!(apply("").contains("keeps --spread (3s, not 60003ms);"));
     apply("--force");
     assert!(apply("").contains("--max-failures (off, not 1), --force (on, not off);"));
-}
-
-#[tokio::test]
-async fn preview_names_the_machines_that_lack_an_option() {
-    let old = machine("outdated");
-    let new = old.peer("bundle-upgraded", SERVICE);
-    for (fixture, knows_options) in [(&old, false), (&new, true)] {
-        let report = json!({
-            "service": "shop", "path": "/conf", "keys": [{"key": "shop/conf"}], "state": "pending",
-            "has_fallback": false, "needs_ack": false, "knows_options": knows_options,
-        });
-        let token = fixture.run("rumormill token --role write");
-        let client =
-            Client::new(&fixture.node.url).expect("a URL").with_token(token.trim()).expect("a token");
-        let response = client.send::<Value>(Method::PUT, "inventory", Some(&json!({"report": report}))).await;
-        response.expect("the node stores the report");
-    }
-    until("both reports", || old.run("rumormill deploy status").contains("of 2 machines").then_some(()));
-    let preview = |flags: &str| old.run(&format!("{APPLY} --dry-run {flags} 2>&1"));
-    assert!(!preview("--max-failures none").contains("warning"));
-    let cases = [
-        ("--try-keys --max-failures none", "ignore --try-keys"),
-        ("--max-failures 1", "ignore --max-failures"),
-        ("--private conf", "reject a bundle with private or literal files"),
-    ];
-    for (flags, effect) in cases {
-        let output = preview(flags);
-        let expected =
-            format!("will {effect} until their node and `sync` are upgraded to 0.5.0: bundle-outdated\n");
-        assert!(output.contains(&expected), "{output}");
-    }
-    assert!(preview("--max-failures 1").contains("runs 0.5.0: bundle-upgraded\n"));
-    assert!(preview("--max-failures 1 --spread 10s").contains("omit --spread for a safe default"));
 }
 
 #[test]

@@ -1,11 +1,9 @@
 use super::partial_data::hub_and_leaf;
 use super::refusals::{REPAIRABLE, set_maintenance};
-use super::revisions::send;
 use super::{APPLY, DRIFT_LIMIT, SERVICE, SYNC, machine, start_sync, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{free_ports, until_within};
 use rumormill_testkit::cluster::in_same_cluster;
-use serde_json::json;
 use std::time::Duration;
 
 #[test]
@@ -126,24 +124,6 @@ fn success_warns_of_a_leaf_whose_sync_has_never_run() {
     until_within(DRIFT_LIMIT, "the warning to end", || {
         (!hub.run("rumormill deploy status shop/conf").contains(warning)).then_some(())
     });
-}
-
-#[test]
-fn preview_names_the_machines_that_need_no_place_while_they_are_unhealthy() {
-    let fixture = machine("older-rule");
-    let _sync = start_sync(&fixture, "");
-    let preview = format!("echo two > src/conf; {APPLY} --no-canaries --max-failures 1 --dry-run 2>&1");
-    assert!(!fixture.run(&preview).contains("0.6.0"));
-
-    // The report of a `sync` of 0.6.0.
-    let report = json!({
-        "service": "shop", "path": "/older", "keys": [{ "key": "shop/conf" }], "state": "current",
-        "has_fallback": true, "needs_ack": false, "knows_options": true, "knows_admission": true,
-    });
-    let response = send(&fixture, "PUT", "/api/v1/inventory", &json!({ "report": report }));
-    assert_eq!(response.status, 200, "{}", response.body);
-    let printed = fixture.run(&preview);
-    assert!(printed.contains("runs 0.6.0: bundle-older-rule"), "{printed}");
 }
 
 #[test]
