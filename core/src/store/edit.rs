@@ -20,6 +20,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 /// The reason that a local write was rejected. The store is unchanged.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// The key holds a value of another kind.

@@ -146,12 +146,14 @@ impl From<InvalidKey> for Failure {
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<WriteError> for Failure {
     fn from(error: WriteError) -> Self {
         let (kind, title) = match &error {
             WriteError::WrongKind { .. } => ("wrong-kind", "Wrong kind of value"),
             WriteError::CounterOverflow(_) => ("counter-overflow", "Out of range"),
             WriteError::SetFull(..) => ("set-full", "Set is full"),
+            _ => return unmapped_error(error.to_string()),
         };
         problem(StatusCode::CONFLICT, kind, title, error.to_string())
     }

@@ -3,7 +3,8 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use rumormill_core::wire::{
-    FRAME_BYTES_MAX, Frame, Hello, Message as WireMessage, StatusReport, VERSION, encode, encode_hello,
+    FRAME_BYTES_MAX, Frame, Hello, Message as WireMessage, REQUIRED_FEATURES, StatusReport, VERSION, encode,
+    encode_hello,
 };
 use rumormill_core::{Codec, Generation, Incarnation, NodeId, State, Status, Store, Tuning};
 use rumormill_node::NodeHandle;
@@ -23,7 +24,7 @@ fn hello() -> Hello {
         version: VERSION,
         cluster: cluster_name().to_owned(),
         oldest: VERSION,
-        features: 0,
+        features: REQUIRED_FEATURES,
         node: NodeId::new("stranger").expect("a valid name"),
         incarnation: Incarnation(1),
         generation: Generation(1),
@@ -284,7 +285,7 @@ async fn raw_json_client_can_join_and_sync() {
     let node = start().await;
     node.set("colour", "blue").await.expect("set");
     let mut client = Client::gossip(&node, Codec::Json).await;
-    let hello = json!({ "version": VERSION, "oldest": VERSION, "features": 0, "cluster": cluster_name(), "node": "by-hand", "generation": 7, "incarnation": 7, "address": null });
+    let hello = json!({ "version": VERSION, "oldest": VERSION, "features": REQUIRED_FEATURES, "cluster": cluster_name(), "node": "by-hand", "generation": 7, "incarnation": 7, "address": null });
     client.text(&hello.to_string()).await;
     let theirs = client.json().await;
     assert_eq!((&theirs["node"], &theirs["cluster"]), (&json!("target"), &json!(cluster_name())));

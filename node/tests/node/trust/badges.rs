@@ -2,7 +2,7 @@ use super::roles::{observe, token};
 use super::{keys, start};
 use crate::support::{Client as Socket, until};
 use rumormill_api::{MemberView, Role};
-use rumormill_core::wire::{Hello, VERSION, encode_hello};
+use rumormill_core::wire::{Hello, REQUIRED_FEATURES, VERSION, encode_hello};
 use rumormill_core::{Codec, Generation, Incarnation, NodeId};
 use rumormill_node::NodeHandle;
 use rumormill_node::trust::Key;
@@ -40,7 +40,7 @@ pub(super) async fn send_handshake(socket: &mut Socket, name: NodeId, generation
         version: VERSION,
         cluster: cluster_name().to_owned(),
         oldest: VERSION,
-        features: 0,
+        features: REQUIRED_FEATURES,
         node: name,
         incarnation: Incarnation(generation),
         generation: Generation(generation),
