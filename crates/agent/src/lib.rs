@@ -14,44 +14,24 @@
 
 mod error;
 pub mod files;
-pub mod prefix;
-pub mod reserved;
+pub mod keys;
 pub mod tokens;
-pub mod convert;
-pub mod capacity;
-pub mod write;
-pub mod checks;
 pub mod services;
-pub mod shards;
-pub mod rate_limit;
 pub mod history;
-mod bundle;
-mod spread;
-pub mod chunks;
-pub mod rollouts;
-pub mod deploy;
-pub mod leaf_hub;
-pub mod leaf_uplink;
-pub mod installer;
 pub mod backup;
-pub mod identity;
-pub mod rebuild;
+pub mod cluster;
 mod incidents;
-mod diagnosis;
-pub mod misconfiguration;
-mod outdated;
-mod recovery;
+pub mod fleet;
 mod agent;
-pub mod commit;
-pub mod seeds;
-pub mod revisions;
+pub mod tasks;
 pub mod request;
 pub mod observe;
-pub mod demo;
 
-pub use agent::{Agent, AgentConfig, CheckReport, NotComplete, Output, UncommittedChanges};
+pub use agent::fleet::revisions::RevisionError;
+pub use agent::{
+    Agent, AgentConfig, CheckReport, NotComplete, Output, Recovered, Savers, UncommittedChanges,
+};
 pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
-pub use recovery::{Recovered, Savers};
 
 /// The target of the agent's log messages. The documented filter `rumormill_node=debug` must select them.
 const LOG_TARGET: &str = "rumormill_node::agent";

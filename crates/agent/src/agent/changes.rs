@@ -2,11 +2,11 @@
 
 use super::output::Output;
 use super::state::Agent;
-use crate::capacity::ExceededLimit;
-use crate::chunks::require_chunks;
-use crate::reserved::is_reserved;
+use crate::fleet::require_chunks;
+use crate::keys::capacity::ExceededLimit;
+use crate::keys::reserved::is_reserved;
+use crate::keys::write::{ChangeError, ValidatedChange, is_active_member};
 use crate::services::ServiceRegistry;
-use crate::write::{ChangeError, ValidatedChange, is_active_member};
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, TraceEvent};
 use std::sync::Arc;

@@ -2,13 +2,13 @@
 
 use super::output::Output;
 use super::state::Agent;
-use crate::checks::{RecentRuns, Report};
+use crate::cluster::rebuild::OldDataCopy;
+use crate::fleet::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::history::HistoryBatch;
 use crate::history::retention::HistoryLimits;
 use crate::incidents::Fault;
-use crate::rebuild::OldDataCopy;
-use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::services::MonitorOwner;
+use crate::services::network_checks::{RecentRuns, Report};
 use crate::tokens::revoked_token_id;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::ConsumerView;

@@ -1,11 +1,11 @@
 //! The effects of holds, discards and refusals on the other features of the agent.
 
 use super::state::Agent;
+use crate::cluster::identity::Refusal;
+use crate::cluster::rebuild::{DeliberateJoin, OldDataCopy};
+use crate::fleet::carry_over_removals;
 use crate::history::purge::carry_over_purge_marks;
-use crate::identity::Refusal;
 use crate::incidents::Fault;
-use crate::leaf_hub::registers::carry_over_removals;
-use crate::rebuild::{DeliberateJoin, OldDataCopy};
 use crate::tokens::carry_over_revocations;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::{Address, Instant, Store};

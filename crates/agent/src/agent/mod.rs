@@ -1,15 +1,17 @@
 //! The state machine that connects the engine with the features of a node.
 
+mod recovery;
 mod state;
 mod output;
 mod drive;
-mod leaves;
 mod holds;
 mod reads;
 mod readiness;
 mod changes;
+pub(crate) mod fleet;
 
 pub use drive::{CheckReport, UncommittedChanges};
 pub use output::Output;
 pub use readiness::NotComplete;
+pub use recovery::{Recovered, Savers};
 pub use state::{Agent, AgentConfig};

@@ -1,8 +1,6 @@
 //! The work that an agent gives its driver.
 
-use crate::leaf_hub::HubOutput;
-use crate::leaf_uplink::UplinkOutput;
-use crate::rollouts::MarkUpdate;
+use crate::fleet::{HubOutput, MarkUpdate, UplinkOutput};
 use crate::services::CheckJob;
 use crate::tokens::TokenId;
 use rumormill_core::TraceEvent;

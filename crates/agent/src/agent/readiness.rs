@@ -3,8 +3,8 @@
 
 use super::state::Agent;
 use crate::LOG_TARGET;
+use crate::cluster::rebuild::node_that_stops_updates;
 use crate::incidents::Fault;
-use crate::rebuild::node_that_stops_updates;
 use rumormill_api::{NOT_CHECKED, StallView, SyncView};
 use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::{Duration, Instant, NodeId};

@@ -1,17 +1,17 @@
-//! The queries of an agent. [`convert`](crate::convert) has those that need only the engine.
+//! The queries of an agent. [`convert`](crate::keys::convert) has those that need only the engine.
 
 use super::state::Agent;
-use crate::capacity::StoreCapacity;
-use crate::chunks::ChunkHash;
-use crate::deploy::inventory::Inventory;
-use crate::diagnosis::diagnose;
+use crate::cluster::misconfiguration::{Misconfiguration, check_members};
+use crate::fleet::{
+    ChunkHash, Inventory, RolloutCounts, RolloutError, diagnose, rollout_view, rollout_without_value,
+};
 use crate::history::retention::HistoryLimits;
 use crate::history::state::HistoryState;
 use crate::history::{HistoryStats, timeline};
-use crate::misconfiguration::{Misconfiguration, check_members};
-use crate::rollouts::{RolloutCounts, RolloutError, view};
+use crate::keys::capacity::StoreCapacity;
+use crate::keys::scope::Scope;
 use crate::services::ServiceRegistry;
-use crate::tokens::{Scope, TokenId};
+use crate::tokens::TokenId;
 use rumormill_api::IncidentList;
 use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
 use rumormill_api::incidents::DeploymentIncident;
@@ -122,7 +122,7 @@ impl Agent {
     /// Fails if the key has no rollout.
     pub fn rollout(&self, key: &Key, now: Instant) -> Result<RolloutView, RolloutError> {
         let status = Status::read(self.engine.state(), key).ok_or(RolloutError::NotFound)?;
-        Ok(view::rollout(&status, &self.engine, now))
+        Ok(rollout_view(&status, &self.engine, now))
     }
 
     /// Returns the latest rollout of each key in `scope`.
@@ -136,7 +136,7 @@ impl Agent {
         let mut list = RolloutList::default();
         list.omitted = statuses.len().saturating_sub(LISTED_MAX) as u64;
         for status in statuses.iter().take(LISTED_MAX) {
-            let rollout = view::rollout_without_value(status, &self.engine, now);
+            let rollout = rollout_without_value(status, &self.engine, now);
             list.rollouts.push(rollout);
         }
         list

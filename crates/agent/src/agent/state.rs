@@ -1,24 +1,17 @@
 //! The state of an agent, and its start.
 
 use super::output::Output;
-use crate::capacity::StoreCapacity;
-use crate::chunks::ChunkKeeper;
-use crate::deploy::admission::Admissions;
-use crate::deploy::dial_back::DialBack;
-use crate::deploy::dial_test::DialTest;
-use crate::deploy::fleet::Fleet;
-use crate::deploy::leases::ReportLeases;
+use crate::agent::recovery::{InputTime, Recovered};
+use crate::cluster::misconfiguration::Misconfiguration;
+use crate::cluster::outdated::OutdatedMembers;
+use crate::cluster::rebuild::{EpochGuard, OldDataCopies};
+use crate::fleet::{
+    Admissions, ChunkKeeper, DeploymentIncidents, DialBack, DialTest, Fleet, LeafHub, LocalRollouts,
+    ReportLeases, Uplink, read_fleet,
+};
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
-use crate::incidents::deployments::DeploymentIncidents;
-use crate::leaf_hub::LeafHub;
-use crate::leaf_hub::registers::read_fleet;
-use crate::leaf_uplink::Uplink;
-use crate::misconfiguration::Misconfiguration;
-use crate::outdated::OutdatedMembers;
-use crate::rebuild::{EpochGuard, OldDataCopies};
-use crate::recovery::{InputTime, Recovered};
-use crate::rollouts::local::LocalRollouts;
+use crate::keys::capacity::StoreCapacity;
 use crate::services::ServiceRegistry;
 use crate::tokens::{TokenId, protect_revocations, stored_revocations};
 use rumormill_core::config::BatchSize;

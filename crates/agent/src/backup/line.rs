@@ -1,8 +1,8 @@
 //! One line of a backup.
 
-use crate::chunks::{ChunkHash, manifest_in_json};
-use crate::convert::entry_from_reading;
-use crate::reserved::Family;
+use crate::keys::convert::entry_from_reading;
+use crate::keys::fleet::chunks::{ChunkHash, manifest_in_json};
+use crate::keys::reserved::Family;
 use crate::tokens::TokenId;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;

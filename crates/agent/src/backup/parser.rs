@@ -1,9 +1,9 @@
 //! Parses a backup. A malformed line fails the whole file, but a value that exceeds a limit fails only its own key.
 
 use super::line::{BackupLine, array_elements, canonical_text, counter_value};
-use crate::chunks::Chunk;
-use crate::reserved::is_reserved;
-use crate::write::parse_byte_list;
+use crate::keys::fleet::chunks::Chunk;
+use crate::keys::reserved::is_reserved;
+use crate::keys::write::parse_byte_list;
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
 use rumormill_core::Kind;

@@ -5,9 +5,9 @@
 
 use super::line::{BackupLine, StoredEntry, array_elements, canonical_text, counter_value};
 use super::parser::BackupKey;
-use crate::chunks::{ChunkHash, manifest_in_json};
+use crate::keys::fleet::chunks::{ChunkHash, manifest_in_json};
+use crate::keys::write::{APPENDED_VALUES_MAX, Condition, TTL_MAX};
 use crate::tokens::TokenId;
-use crate::write::{APPENDED_VALUES_MAX, Condition, TTL_MAX};
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{InvalidValue, Limits};
@@ -56,7 +56,7 @@ pub enum RestoreStep {
     },
     Add(Json),
     Remove(Json),
-    /// See [`ValidatedChange::append`](crate::write::ValidatedChange::append).
+    /// See [`ValidatedChange::append`](crate::keys::write::ValidatedChange::append).
     Append {
         kind: Kind,
         values: Vec<Json>,

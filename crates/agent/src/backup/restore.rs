@@ -4,7 +4,7 @@ use super::leaves::split_into_batches;
 use super::line::StoredEntry;
 use super::parser::{Backup, BackupKey};
 use super::plan::{KeyRefusal, RestoreOutcome, RestoreStep, has_expired, plan_key};
-use crate::chunks::ChunkHash;
+use crate::keys::fleet::chunks::ChunkHash;
 use futures_util::{StreamExt, stream};
 use rumormill_api::leaves::LeafRecord;
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! Decides what a backup contains, and writes it.
 
 use super::line::{BackupLine, StoredEntry};
-use crate::chunks::{ChunkHash, parse_manifest, read_chunk};
-use crate::leaf_hub::views::list_records;
-use crate::reserved::{Family, is_listed, is_reserved};
+use crate::fleet::list_records;
+use crate::keys::fleet::chunks::{ChunkHash, parse_manifest, read_chunk};
+use crate::keys::reserved::{Family, is_listed, is_reserved};
 use futures_util::{FutureExt, StreamExt, stream};
 use rumormill_api::leaves::LeafRecords;
 use rumormill_core::Store;

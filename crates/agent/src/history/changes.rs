@@ -8,7 +8,7 @@ use super::state::HistoryState;
 use super::version::{
     Author, PreviousVersion, PriorRead, Version, VersionArrival, VersionKind, is_value_without_ttl,
 };
-use crate::reserved::is_reserved;
+use crate::keys::reserved::is_reserved;
 use rumormill_core::Instant;
 use rumormill_core::store::{ChangeSource, Key, KeyRange, RegisterChange, RegisterWrite};
 

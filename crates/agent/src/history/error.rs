@@ -1,7 +1,7 @@
 //! The errors of history and rollback calls.
 
 use crate::error::Stopped;
-use crate::write::ChangeError;
+use crate::keys::write::ChangeError;
 use rumormill_api::shell::shell_word;
 use rumormill_core::NodeId;
 use rumormill_core::store::{InvalidKey, Kind};

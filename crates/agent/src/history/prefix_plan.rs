@@ -9,7 +9,7 @@ use super::obstacles::{RefusalCause, RollbackObstacles};
 use super::plan::RollbackPlan;
 use super::state::HistoryState;
 use super::version::{PriorRead, VersionKind};
-use crate::reserved::is_reserved;
+use crate::keys::reserved::is_reserved;
 use rumormill_api::history::PrefixRollback;
 use rumormill_core::store::{Key, Kind, Reading};
 use rumormill_core::{Instant, Store};

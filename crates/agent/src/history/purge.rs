@@ -8,7 +8,7 @@
 //! keeps them within the key length limit.
 
 use super::table::KeyHash;
-use crate::reserved::Family;
+use crate::keys::reserved::Family;
 use rumormill_core::store::{Key, RegisterWrite, Value};
 use rumormill_core::{Engine, Instant, Store};
 use serde::Deserialize;

@@ -5,7 +5,7 @@ use super::purge::{PurgeMarks, PurgeSubject};
 use super::recorder::{History, delete_conflict_losers};
 use super::state::HistoryState;
 use super::table::KeyHash;
-use crate::reserved::is_reserved;
+use crate::keys::reserved::is_reserved;
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Engine, Instant, Store};
 use rumormill_rollout as rollout;

@@ -6,7 +6,7 @@ use super::lag::{IN_TRANSIT_MAX, LagPeriod};
 use super::notes::DeltaNotes;
 use super::record::HistoryRecord;
 use super::state::HistoryState;
-use crate::reserved::is_reserved;
+use crate::keys::reserved::is_reserved;
 use rumormill_core::hash::chain;
 use rumormill_core::store::{ChangeSource, Receipt};
 use rumormill_core::{Duration, Instant};

@@ -9,7 +9,7 @@ use super::presence::PresenceEvent;
 use super::purge::{PurgeMarks, PurgeSubject, known_purge_us_of_unrecorded_write};
 use super::record::HistoryRecord;
 use super::table::HistoryTable;
-use crate::reserved::is_reserved;
+use crate::keys::reserved::is_reserved;
 use rumormill_core::hash::part;
 use rumormill_core::store::{Key, Kind, RegisterWrite};
 use rumormill_core::{Duration, Instant};

@@ -4,7 +4,6 @@
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
 
-pub(crate) mod deployments;
 mod incident;
 mod outages;
 

@@ -1,6 +1,6 @@
 //! Converts the commands of observers to changes.
 
-use crate::write::{ChangeError, ValidatedChange, to_store_value};
+use crate::keys::write::{ChangeError, ValidatedChange, to_store_value};
 use rumormill_api::exact::Command;
 use std::time::Duration;
 

@@ -10,6 +10,7 @@ mod commands;
 mod source;
 mod queries;
 mod sample;
+pub mod demo;
 
 pub use catalog::{CatalogPart, CatalogSnapshot};
 pub use commands::validate_write;

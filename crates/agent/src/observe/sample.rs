@@ -2,7 +2,7 @@
 
 use super::facts::FactFilter;
 use super::source::{QueryError, QuerySource};
-use crate::convert::Entry;
+use crate::keys::convert::Entry;
 use rumormill_api::sample::{
     Activity, CHANGES_MAX, Cursor, KeyChange, MESSAGES_MAX, Sample, SampleRequest, SampledEntry,
     SampledValue, SentMessage, VALUE_BYTES_MAX, WriteId,

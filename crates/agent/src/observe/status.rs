@@ -1,7 +1,7 @@
 //! The status of a node, and the requests for those of its peers.
 
 use crate::agent::Agent;
-use crate::convert::{VERSION, format_hash};
+use crate::keys::convert::{VERSION, format_hash};
 use rumormill_api::{OutboundPeerView, Protection, RepairView, StatusView};
 use rumormill_core::{Duration, Engine, Instant, State, Status, Store};
 use std::collections::BTreeMap;

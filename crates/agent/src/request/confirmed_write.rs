@@ -2,9 +2,9 @@
 
 use super::session::{Request, Session, save_regardless};
 use super::write_key::WriteKey;
-use crate::convert::Entry;
 use crate::error::FlushError;
-use crate::write::ChangeError;
+use crate::keys::convert::Entry;
+use crate::keys::write::ChangeError;
 use futures_util::future::try_join;
 use rumormill_core::{Engine, Instant, Store};
 

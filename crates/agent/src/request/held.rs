@@ -2,7 +2,7 @@
 
 use super::session::{Request, Session, call, require_disk, require_ready, save};
 use crate::error::Stopped;
-use crate::write::ChangeError;
+use crate::keys::write::ChangeError;
 use rumormill_api::held::{Decision, HeldView};
 use rumormill_core::NodeId;
 

@@ -3,9 +3,8 @@
 use super::session::{Request, Session, call, save_regardless};
 use crate::LOG_TARGET;
 use crate::agent::Agent;
-use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
-use crate::leaf_hub::registers::forget_hub;
+use crate::fleet::{forget_hub, remove_machine};
 use crate::services::PublishError;
 use rumormill_core::engine::{ForgetError, LEAVE_GRACE};
 use rumormill_core::{Duration, Instant, NodeId, Tags};

@@ -7,40 +7,29 @@
 mod session;
 mod write_key;
 mod confirmed_write;
-mod abort;
 mod rollback;
 mod purge;
-mod start_rollout;
-mod upload;
-mod deploy;
-mod revisions;
-mod inventory;
-mod resume;
 mod revoke;
 mod instances;
 mod membership;
 mod held;
-mod leaves;
+mod fleet;
 
-pub use abort::AbortRollout;
 pub use confirmed_write::{ACKS_MAX, AckCounts, ConfirmError, Confirmed, ConfirmedWrite};
-pub use deploy::{ChunkedArchive, Deploy};
+pub use fleet::{
+    AbortRollout, ChunkedArchive, Deploy, ForgetMachine, GrantLeaf, LeafError, RemoveLeaf, ReportMachine,
+    RestoreLeaves, ResumeDeployment, ResumeStall, RollBackBundle, StartRollout, UploadChunks,
+};
 pub use held::{BeginRestore, DecideError, DecideHeld, DismissHold};
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
 };
-pub use inventory::{ForgetMachine, ReportMachine};
-pub use leaves::{GrantLeaf, LeafError, RemoveLeaf, RestoreLeaves};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
-pub use resume::{ResumeDeployment, ResumeStall};
-pub use revisions::RollBackBundle;
 pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
 pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, save};
-pub use start_rollout::StartRollout;
-pub use upload::UploadChunks;
 pub use write_key::WriteKey;
 
 macro_rules! list_requests {

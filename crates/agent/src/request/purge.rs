@@ -2,14 +2,13 @@
 
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
-use crate::chunks;
 use crate::error::FlushError;
+use crate::fleet::{purge_chunks, responses_about};
 use crate::history::HistoryError;
 use crate::history::purge_plan::{PurgeCounts, PurgePlanner};
-use crate::prefix::Prefix;
-use crate::reserved::{apply_write, is_reserved};
-use crate::rollouts::survey::responses_about;
-use crate::write::{self, ChangeError};
+use crate::keys::prefix::Prefix;
+use crate::keys::reserved::{apply_write, is_reserved};
+use crate::keys::write::{self, ChangeError};
 use rumormill_api::history::{PrefixPurgeView, PurgeView};
 use rumormill_core::Instant;
 use rumormill_core::store::Key;
@@ -96,7 +95,7 @@ fn purge_reserved_keys(planner: &PurgePlanner, purged: &mut Purged, agent: &mut 
     for response in responses_about(is_purged, agent.engine.state()) {
         agent.engine.delete(&response, now);
     }
-    purged.chunk_count = chunks::purge(prefix, is_purged, &mut agent.engine, now);
+    purged.chunk_count = purge_chunks(prefix, is_purged, &mut agent.engine, now);
 }
 
 /// Waits until the store's changes are on disk, and the history file includes this number of removals.

@@ -1,10 +1,10 @@
 //! Revokes an access token. A revocation is a reserved key in the store, so it is replicated like any other write.
 
-use super::abort;
+use super::fleet::abort;
 use super::session::{Request, Session, call, save_regardless};
-use crate::reserved::Family;
+use crate::keys::reserved::Family;
+use crate::keys::write::{Change, ChangeError};
 use crate::tokens::{TOKEN_LIFETIME_MAX, TokenId};
-use crate::write::{Change, ChangeError};
 use rumormill_api::rollouts::RevokedRollouts;
 use rumormill_rollout::{self as rollout, Starter};
 

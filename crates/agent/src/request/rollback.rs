@@ -1,14 +1,14 @@
 //! Rolls back keys. A rollback plans its writes, aborts the rollouts of its keys, and then makes the writes.
 
-use super::abort;
+use super::fleet::abort;
 use super::session::{ENTRIES_PER_CALL, Request, Session, call, require_ready, save};
 use crate::agent::Agent;
+use crate::agent::fleet::revisions::plan::{contains_bundle, plan_plain_rollback, require_bundle_chunks};
 use crate::history::HistoryError;
 use crate::history::plan::{RollbackPlan, RollbackStep, require_register};
 use crate::history::prefix_plan::PrefixRollbackPlanner;
 use crate::history::state::HistoryState;
-use crate::revisions::plan::{contains_bundle, plan_plain_rollback, require_bundle_chunks};
-use crate::write::{self, ChangeError, ValidatedChange};
+use crate::keys::write::{self, ChangeError, ValidatedChange};
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::store::Key;

@@ -2,8 +2,8 @@
 
 use crate::agent::Agent;
 use crate::error::{FlushError, NotReady, Stopped};
+use crate::keys::write::ChangeError;
 use crate::services::InstanceError;
-use crate::write::ChangeError;
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Writes a key.
 
 use super::session::{Request, Session, call, require_ready};
-use crate::convert::{self, Entry, to_entry_view};
-use crate::write::{ChangeError, Condition, ValidatedChange, depends_on_stored_data, parse_client_key};
+use crate::keys::convert::{self, Entry, to_entry_view};
+use crate::keys::write::{ChangeError, Condition, ValidatedChange, depends_on_stored_data, parse_client_key};
 
 /// Applies a change to a key if the condition is met on this node. It does not wait for the disk, so that several writes can share
 /// one [`save`](super::save).

@@ -1,6 +1,6 @@
 //! The definition of a registered check, and its current result and timers.
 
-use crate::checks::{CheckRequester, Schedule, Target};
+use crate::services::network_checks::{CheckRequester, Schedule, Target};
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::membership::metadata::TTL_MS_MAX;
 use rumormill_core::{CheckResult, Duration, Health, Instance, Instant, InvalidMetadata, TtlCheck};

@@ -2,7 +2,7 @@
 
 use super::check::{Check, CheckKind};
 use super::registry::{MonitorOwner, ServiceRegistry};
-use crate::checks::RecentRuns;
+use crate::services::network_checks::RecentRuns;
 use rumormill_core::{Duration, Health, Instant, service_name};
 use rumormill_rollout::{Checks, FailedChecks};
 

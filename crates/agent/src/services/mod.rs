@@ -3,6 +3,8 @@
 //! The registry passes each instance with its combined health to the engine, so peers need not understand checks. It is
 //! saved outside the store.
 
+pub mod network_checks;
+pub mod shards;
 mod host;
 mod response;
 mod check;

@@ -8,7 +8,7 @@ use super::entry::InstanceEntry;
 use super::limits;
 use super::table::{InstanceTable, NodeChecks};
 use crate::LOG_TARGET;
-use crate::checks::RecentRuns;
+use crate::services::network_checks::RecentRuns;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{CheckResult, Engine, Health, Instance, Instant, InvalidMetadata, Store};
 use std::collections::BTreeMap;

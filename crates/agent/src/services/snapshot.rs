@@ -7,7 +7,7 @@ use super::entry::InstanceEntry;
 use super::limits;
 use super::registry::{ServiceRegistry, validate_reason};
 use super::table::NodeChecks;
-use crate::checks::TIMES_MS;
+use crate::services::network_checks::TIMES_MS;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{Duration, Health, Instance, Instant};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The keys in the store that record revoked tokens.
 
 use super::id::{InvalidTokenId, TokenId};
-use crate::reserved::{Family, apply_write};
+use crate::keys::reserved::{Family, apply_write};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use rumormill_rollout::Write;
 

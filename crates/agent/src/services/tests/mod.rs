@@ -6,7 +6,7 @@ mod random;
 use super::check::{CheckDefinition, CheckKind, NetworkCheck, RegistrationApi};
 use super::registry::{Registration, ServiceRegistry};
 use super::snapshot::SavedRegistry;
-use crate::checks::{CheckRequester, Schedule, Target};
+use crate::services::network_checks::{CheckRequester, Schedule, Target};
 use rumormill_core::{
     Engine, EngineConfig, Generation, Health, Instance, Instant, InvalidMetadata, NodeId, Service, Store,
 };
