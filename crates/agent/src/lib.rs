@@ -3,8 +3,8 @@
 //! **This package is internal, and its interface can change in any version.** Use `rumormill-node`. The types that it
 //! re-exports from here are stable under its paths.
 //!
-//! An [`Agent`] owns the gossip engine, the history, the service registry, rollouts, revocations, the store's limits and
-//! incidents. A driver passes it network input, check results and the time, and performs its [`Output`]s. Clients change it
+//! An [`Agent`] owns the gossip engine, the history, the service registry, revocations, the store's limits, incidents and
+//! the [`fleet`]. A driver passes it network input, check results and the time, and performs its [`Output`]s. Clients change it
 //! with the types in [`request`]. Rules that involve two features belong here, where the simulator tests them.
 //!
 //! The package uses no clock, file, socket or thread. The same input gives the same output on every target.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 impl Agent {
     /// Fails if the node is a leaf, is leaving or has left, because a write might then not be replicated.
     pub fn require_member(&self) -> Result<(), ChangeError> {
-        if self.uplink.is_some() { Err(ChangeError::Leaf) } else { self.require_running() }
+        if self.fleet.is_leaf() { Err(ChangeError::Leaf) } else { self.require_running() }
     }
 
     /// Fails if the node is leaving or has left.
@@ -32,7 +32,7 @@ impl Agent {
 
     /// Returns `true` if the node's writes end with its process, unless a peer has them. A leaf has no writes of its own.
     pub(crate) fn has_only_volatile_copies(&self) -> bool {
-        self.uplink.is_none() && (!self.has_disk || self.disk_fault.is_some())
+        !self.fleet.is_leaf() && (!self.has_disk || self.disk_fault.is_some())
     }
 
     /// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns

@@ -3,20 +3,15 @@
 use super::output::Output;
 use super::state::Agent;
 use crate::cluster::rebuild::OldDataCopy;
-use crate::fleet::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::history::HistoryBatch;
-use crate::history::retention::HistoryLimits;
 use crate::incidents::Fault;
 use crate::services::MonitorOwner;
 use crate::services::network_checks::{RecentRuns, Report};
 use crate::tokens::revoked_token_id;
 use rumormill_api::held::Decision;
-use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Saved;
 use rumormill_core::{Duration, Engine, Event, Input, Instant, LinkId, Store};
-use rumormill_rollout::RolloutId;
-use std::mem;
 use std::sync::Weak;
 
 /// Minimum time between two runs of the registry's timers. TTLs that expire together share one gossip message.
@@ -76,17 +71,7 @@ impl Agent {
 
     /// Returns the time at which the agent needs [`Input::Timeout`].
     pub fn deadline(&self) -> Option<Instant> {
-        [
-            self.engine.deadline(),
-            self.rollouts.deadline(),
-            self.report_leases.deadline(),
-            self.dial_test.deadline(),
-            self.registry_deadline(),
-            self.leaves_deadline(),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        [self.engine.deadline(), self.registry_deadline(), self.fleet.deadline()].into_iter().flatten().min()
     }
 
     /// Returns the next output.
@@ -148,42 +133,6 @@ impl Agent {
         self.guard.identity.refresh(&mut self.engine);
     }
 
-    /// Sets the time for which an upload is retained without a deployment. The swarm makes it shorter than its partitions.
-    pub fn set_chunk_grace(&mut self, grace: Duration) {
-        self.chunks.grace = grace;
-    }
-
-    /// Completes an [`Output::SaveMark`].
-    pub fn set_start_marks(&mut self, marks: RolloutStartMarks) {
-        self.rollouts.set_start_marks(marks);
-    }
-
-    /// Handles the start of a consumer's request, and returns the consumer's number.
-    ///
-    /// # Errors
-    /// Fails if the node or the token has too many consumers.
-    pub fn renew_consumer(
-        &mut self,
-        declaration: ConsumerDeclaration,
-        now: Instant,
-    ) -> Result<u64, TooManyConsumers> {
-        self.rollouts.renew_consumer(declaration, now)
-    }
-
-    /// Returns `true` if `received` is what the node stages for the consumer. Its request can then wait for a change.
-    pub fn confirm_delivery(&mut self, number: u64, received: Option<RolloutId>) -> bool {
-        self.rollouts.confirm_delivery(number, received)
-    }
-
-    /// Returns the response for a consumer that has last received the value of `received`.
-    pub fn consumer_view(&mut self, number: u64, received: Option<RolloutId>, now: Instant) -> ConsumerView {
-        self.rollouts.consumer_view(number, received, self.engine.state(), now)
-    }
-
-    pub fn remove_consumer(&mut self, id: &ConsumerId) {
-        self.rollouts.remove_consumer(id);
-    }
-
     /// Opens or updates the incident of a fault of this node, or closes it if there is no reason.
     pub(super) fn record_fault(&mut self, fault: Fault, reason: Option<&str>, now: Instant) {
         let unix_now = self.engine.state().unix(now);
@@ -197,7 +146,7 @@ impl Agent {
     }
 
     fn on_input(&mut self, input: Input, now: Instant) {
-        if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
+        if self.fleet.handle_test_link(&input, &self.engine, now) {
             return;
         }
         self.outdated_members.on_engine_input(&input, &self.engine.config().cluster);
@@ -206,10 +155,7 @@ impl Agent {
         if !is_timeout {
             return;
         }
-        self.rollouts.on_timeout(now);
-        if self.report_leases.deadline().is_some_and(|at| at <= now) {
-            self.report_leases.expire(&mut self.engine, now);
-        }
+        self.fleet.on_timeout(&mut self.engine, now);
         if self.registry_deadline().is_some_and(|at| at <= now) {
             self.registry_timers_ran_at = now;
             self.change_registry(|registry| registry.table.handle_timeout(now), now);
@@ -219,7 +165,7 @@ impl Agent {
     fn next_unfiltered_output(&mut self, now: Instant) -> Option<Output> {
         // The engine's events come first, so that a hub has seen a removal before it notifies that leaf of other changes.
         let output = self.next_queued_output(now);
-        if output.is_some() || (self.hub.is_none() && self.uplink.is_none()) {
+        if output.is_some() || !(self.fleet.is_hub() || self.fleet.is_leaf()) {
             return output;
         }
         self.poll_leaves(now).or_else(|| self.next_queued_output(now))
@@ -228,8 +174,7 @@ impl Agent {
     /// Returns the next output that is not for a connection between a hub and a leaf.
     fn next_queued_output(&mut self, now: Instant) -> Option<Output> {
         self.input_time.set(now);
-        self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
-        self.outputs.extend(self.dial_back.outputs.drain(..).map(Output::Engine));
+        self.outputs.extend(self.fleet.take_test_link_outputs().map(Output::Engine));
         while self.outputs.is_empty() {
             if let Some(output) = self.engine.poll() {
                 // A revocation must precede its event, which wakes watchers.
@@ -258,21 +203,15 @@ impl Agent {
         {
             self.outputs.push_back(Output::Revoked(token));
         }
-        if let Event::Changed { key, from, .. } = event {
-            self.dial_back.on_key_changed(key, &self.engine);
-            self.chunks.on_key_changed(key, from.is_none(), &mut self.engine, now);
-        }
         if let Event::Member { id, .. } = event {
             self.guard.identity.on_member(id, &self.engine);
         }
-        self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
-        self.deployment_incidents.on_event(event);
-        self.on_event_for_leaves(event, now);
+        self.fleet.on_event(event, &mut self.engine, now);
         if matches!(event, Event::Round { .. }) {
+            self.on_round_for_leaves(now);
             self.incidents.refresh(&self.engine);
-            self.report_leases.expire(&mut self.engine, now);
-            self.deployment_incidents.on_round(&self.engine, &self.fleet, now);
+            self.fleet.on_round(&mut self.engine, now);
             self.guard.on_round(&mut self.engine, now);
             self.update_hold_incidents(now);
             self.update_refusal_incident(now);
@@ -281,13 +220,6 @@ impl Agent {
             self.log_wait_for_seed(now);
             self.report_replication_stall(now);
             self.review_chunks(now);
-        }
-    }
-
-    fn review_chunks(&mut self, now: Instant) {
-        if self.has_data() && self.require_member().is_ok() && self.guard.held_by().is_none() {
-            let retention = HistoryLimits::new(self.history.as_deref(), self.engine.state()).retention();
-            self.chunks.review(retention, &mut self.engine, now);
         }
     }
 
@@ -310,22 +242,6 @@ impl Agent {
         {
             return true;
         }
-        if !self.rollouts.needs_decision() {
-            return false;
-        }
-        let free_bytes = self.capacity.free_bytes(self.engine.state());
-        self.rollouts.decide(
-            &mut self.engine,
-            &self.registry,
-            self.history.as_deref(),
-            &self.revoked_tokens,
-            free_bytes,
-            now,
-        );
-        self.outputs.extend(self.rollouts.mark_updates.drain(..).map(Output::SaveMark));
-        if mem::take(&mut self.rollouts.has_staged_changed) {
-            self.outputs.push_back(Output::StagedChanged(self.rollouts.staged_ids().collect()));
-        }
-        true
+        self.decide_rollouts(now)
     }
 }

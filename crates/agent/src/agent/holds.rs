@@ -3,7 +3,6 @@
 use super::state::Agent;
 use crate::cluster::identity::Refusal;
 use crate::cluster::rebuild::{DeliberateJoin, OldDataCopy};
-use crate::fleet::carry_over_removals;
 use crate::history::purge::carry_over_purge_marks;
 use crate::incidents::Fault;
 use crate::tokens::carry_over_revocations;
@@ -61,12 +60,10 @@ impl Agent {
         if let Some(history) = &self.history {
             history.on_store_replaced(self.engine.state());
         }
-        self.chunks.on_store_replaced(self.engine.state());
         // Discarded data may still withdraw access, but never grant it.
         carry_over_revocations(&previous, &mut self.engine, now);
-        carry_over_removals(&previous, &mut self.engine, now);
+        self.fleet.on_store_replaced(&previous, &mut self.engine, now);
         carry_over_purge_marks(&previous, &mut self.engine, now);
-        self.on_store_replaced_for_leaves();
         self.old_data.keep(previous, Decision::Discard, self.engine.state().unix(now));
     }
 }

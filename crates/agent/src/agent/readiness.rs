@@ -35,7 +35,7 @@ pub enum NotComplete {
 impl Agent {
     /// Returns `true` if the node knows of no missing data, so that it may report a key as absent. A later transfer can end that.
     pub fn has_data(&self) -> bool {
-        self.engine.sync_status().state == SyncState::Synced && !self.awaits_first_copy()
+        self.engine.sync_status().state == SyncState::Synced && !self.fleet.awaits_first_copy()
     }
 
     /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
@@ -43,7 +43,7 @@ impl Agent {
         if self.is_draining {
             return Err("the node is about to leave");
         }
-        if self.awaits_first_copy() {
+        if self.fleet.awaits_first_copy() {
             return Err("the leaf has not received its keys from a hub yet");
         }
         // The engine's own timers decide, so that readiness and the gate agree.
@@ -52,9 +52,10 @@ impl Agent {
 
     /// Returns the reason that the node is not ready, if a service manager that has `waited` this long should stop waiting.
     pub fn stalled_start(&self, waited: Duration) -> Option<&'static str> {
-        let is_receiving = match &self.uplink {
-            Some(uplink) => uplink.is_connected(),
-            None => self.engine.sync_status().state == SyncState::Syncing,
+        let is_receiving = if self.fleet.is_leaf() {
+            self.fleet.is_connected_leaf()
+        } else {
+            self.engine.sync_status().state == SyncState::Syncing
         };
         if is_receiving || waited < START_WAIT {
             return None;
@@ -74,11 +75,11 @@ impl Agent {
         view.awaits_seed = self.engine.awaits_seed();
         view.awaited_seeds = self.engine.awaited_seeds();
         view.stall = self.engine.replication_stall().map(StallView::from);
-        if self.awaits_first_copy() {
+        if self.fleet.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
             view.awaits_hub = true;
-            view.no_seed_reached = self.uplink.as_ref().is_some_and(|uplink| !uplink.is_connected());
+            view.no_seed_reached = !self.fleet.is_connected_leaf();
         }
         view
     }
@@ -144,10 +145,5 @@ impl Agent {
             None => info!(target: LOG_TARGET, %node, "replication is no longer stalled"),
         }
         self.record_fault(Fault::Stall, reason.as_deref(), now);
-    }
-
-    /// Returns `true` for a leaf that has not copied its keys yet.
-    fn awaits_first_copy(&self) -> bool {
-        self.uplink.as_ref().is_some_and(|uplink| uplink.grant().is_none())
     }
 }

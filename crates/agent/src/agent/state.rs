@@ -5,10 +5,7 @@ use crate::agent::recovery::{InputTime, Recovered};
 use crate::cluster::misconfiguration::Misconfiguration;
 use crate::cluster::outdated::OutdatedMembers;
 use crate::cluster::rebuild::{EpochGuard, OldDataCopies};
-use crate::fleet::{
-    Admissions, ChunkKeeper, DeploymentIncidents, DialBack, DialTest, Fleet, LeafHub, LocalRollouts,
-    ReportLeases, Uplink, read_fleet,
-};
+use crate::fleet::Fleet;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
 use crate::keys::capacity::StoreCapacity;
@@ -47,17 +44,7 @@ pub struct Agent {
     /// `None` if the history is disabled.
     pub(crate) history: Option<Arc<History>>,
     pub(crate) registry: ServiceRegistry,
-    pub(crate) rollouts: LocalRollouts,
-    pub(crate) chunks: ChunkKeeper,
     pub(crate) fleet: Fleet,
-    /// `None` unless the node has the fleet key.
-    pub(super) hub: Option<Box<LeafHub>>,
-    /// `None` unless the node is a leaf.
-    pub(crate) uplink: Option<Box<Uplink>>,
-    pub(crate) admissions: Admissions,
-    pub(crate) report_leases: ReportLeases,
-    pub(crate) dial_test: DialTest,
-    pub(crate) dial_back: DialBack,
     pub(crate) guard: EpochGuard,
     pub(super) old_data: OldDataCopies,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
@@ -73,10 +60,8 @@ pub struct Agent {
     /// The misconfigurations that only the driver can notice.
     pub(super) reported_misconfigurations: BTreeSet<Misconfiguration>,
     pub(super) outdated_members: OutdatedMembers,
-    pub(crate) survey_count: u64,
     pub(crate) input_time: Arc<InputTime>,
     pub(super) incidents: Incidents,
-    pub(super) deployment_incidents: DeploymentIncidents,
     /// Entries are never removed.
     pub(super) revoked_tokens: BTreeSet<TokenId>,
     /// The revision of the network checks that the driver runs.
@@ -111,12 +96,9 @@ impl Agent {
         registry.network_checks_max = config.network_checks_max;
         registry.check_clock_behind_us = config.check_clock_behind_us;
         registry.publish(&mut engine, now);
-        let mut rollouts = LocalRollouts::default();
-        rollouts.set_start_marks(start_marks);
         Ok(Self {
             guard: EpochGuard::new(config.has_disk, &mut engine),
             old_data: OldDataCopies::default(),
-            chunks: ChunkKeeper::new(engine.state()),
             startup_began_at: Some(now),
             started_empty: engine.state().is_empty(),
             next_wait_log_at: now + WAIT_LOG_DELAY,
@@ -125,23 +107,14 @@ impl Agent {
             disk_fault: None,
             reported_misconfigurations: BTreeSet::new(),
             outdated_members: OutdatedMembers::default(),
-            fleet: read_fleet(engine.state()),
+            fleet: Fleet::new(start_marks, engine.state()),
             engine,
             capacity,
             history,
             registry,
-            rollouts,
-            hub: None,
-            uplink: None,
-            admissions: Admissions::default(),
-            report_leases: ReportLeases::default(),
-            dial_test: DialTest::default(),
-            dial_back: DialBack::default(),
             is_draining: false,
-            survey_count: 0,
             input_time,
             incidents: Incidents::default(),
-            deployment_incidents: DeploymentIncidents::default(),
             revoked_tokens,
             running_checks_revision: 0,
             registry_timers_ran_at: Instant::ZERO,

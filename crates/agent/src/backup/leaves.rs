@@ -1,6 +1,6 @@
 //! Divides the grants and the removals of leaves among requests.
 
-use crate::fleet::{LEAF_RECORDS_MAX, LeafIdentity};
+use crate::keys::fleet::leaves::{LEAF_RECORDS_MAX, LeafIdentity};
 use rumormill_api::leaves::LeafRecord;
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Decides what a backup contains, and writes it.
 
 use super::line::{BackupLine, StoredEntry};
-use crate::fleet::list_records;
 use crate::keys::fleet::chunks::{ChunkHash, parse_manifest, read_chunk};
+use crate::keys::fleet::leaves::list_records;
 use crate::keys::reserved::{Family, is_listed, is_reserved};
 use futures_util::{FutureExt, StreamExt, stream};
 use rumormill_api::leaves::LeafRecords;

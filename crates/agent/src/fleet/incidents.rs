@@ -3,7 +3,7 @@
 use crate::fleet::deploy::halt::limited_bundle;
 use crate::fleet::deploy::health::ServiceOnLeaves;
 use crate::fleet::deploy::inventory::{Inventory, PresentValue};
-use crate::fleet::deploy::leaf_table::Fleet;
+use crate::fleet::deploy::leaf_table::LeafTable;
 use crate::fleet::deploy::progress::Pauses;
 use crate::keys::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
@@ -80,20 +80,20 @@ impl DeploymentIncidents {
         self.is_up_to_date &= !is_relevant;
     }
 
-    pub(crate) fn on_round(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
+    pub(crate) fn on_round(&mut self, engine: &Engine<Store>, leaf_table: &LeafTable, now: Instant) {
         if self.rounds_to_skip > 0 {
             self.rounds_to_skip -= 1;
         } else {
-            self.refresh(engine, fleet, now);
+            self.refresh(engine, leaf_table, now);
         }
     }
 
     /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
-    pub(crate) fn refresh(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
+    pub(crate) fn refresh(&mut self, engine: &Engine<Store>, leaf_table: &LeafTable, now: Instant) {
         self.is_up_to_date &= !self.pauses.needs_update(now);
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
-            self.update(engine, fleet, now);
+            self.update(engine, leaf_table, now);
         }
     }
 
@@ -115,9 +115,9 @@ impl DeploymentIncidents {
         incidents
     }
 
-    fn update(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
+    fn update(&mut self, engine: &Engine<Store>, leaf_table: &LeafTable, now: Instant) {
         let now_us = engine.state().unix(now).as_micros();
-        let inventory = Inventory::read(engine, fleet);
+        let inventory = Inventory::read(engine, leaf_table);
         let keys: BTreeSet<Key> = inventory.keys().collect();
         let report_count: usize = keys.iter().map(|key| inventory.reports_of(key).count()).sum();
         self.rounds_to_skip = (report_count / REPORTS_PER_SKIPPED_ROUND).min(SKIPPED_ROUNDS_MAX);
@@ -130,7 +130,8 @@ impl DeploymentIncidents {
         let inventory = inventory.with_pauses(&self.pauses);
         let mut previous = mem::take(&mut self.open);
         let of_keys = keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()));
-        let outages = fleet.health.services(engine).filter_map(|service| find_outage(&service, fleet));
+        let outages =
+            leaf_table.health.services(engine).filter_map(|service| find_outage(&service, leaf_table));
         for (subject, mut found) in of_keys.chain(outages) {
             if let Some(earlier) = previous.remove(&subject) {
                 found.since_us = earlier.since_us;
@@ -159,12 +160,12 @@ impl DeploymentIncidents {
 }
 
 /// Returns the one incident of all leaves on which a service fails. The instances of members have incidents of their own.
-fn find_outage(service: &ServiceOnLeaves<'_>, fleet: &Fleet) -> Option<(Subject, OpenIncident)> {
+fn find_outage(service: &ServiceOnLeaves<'_>, leaf_table: &LeafTable) -> Option<(Subject, OpenIncident)> {
     let ServiceOnLeaves { counts, failing } = service;
     let name = &counts.name;
     let leaves: BTreeSet<&NodeId> =
         failing.iter().flat_map(|leaves| leaves.iter().take(LISTED_NODES_MAX)).collect();
-    let mut reports = leaves.iter().flat_map(|leaf| fleet.reports_of_leaf(leaf));
+    let mut reports = leaves.iter().flat_map(|leaf| leaf_table.reports_of_leaf(leaf));
     let first = reports.find(|stored| {
         service_name::is_same(&stored.report.service, name) && !stored.report.keys.is_empty()
     })?;

@@ -13,10 +13,12 @@ mod incidents;
 mod diagnosis;
 mod leaf_hub;
 mod leaf_uplink;
+mod state;
 
 pub use crate::keys::fleet::bundle::{
     ARCHIVE_BYTES_MAX, Bundle, BundleFields, BundleOptions, transfer_limit,
 };
+pub use crate::keys::fleet::leaves::{InvalidGrant, LeafIdentity};
 pub use chunks::{
     Chunk, ChunkAccess, ChunkHash, ReadableChunks, manifest_of, missing_chunks, parse_manifest, read_chunk,
     retained_manifests, stored_chunks,
@@ -25,7 +27,7 @@ pub use deploy::{KEYS_MAX, PATH_BYTES_MAX};
 pub use installer::{
     DataGaps, Installer, InstallerConfig, Journal, Release, Step, StepError, StoredReleases,
 };
-pub use leaf_hub::{HubOutput, InvalidGrant, LeafIdentity, LeafRefusal, SessionId};
+pub use leaf_hub::{HubOutput, LeafRefusal, SessionId};
 pub use leaf_uplink::{ConnectionId, Redial, UplinkInput, UplinkOutput};
 pub use rollouts::{
     ConsumerDeclaration, ConsumerId, InvalidConsumer, MarkUpdate, OLD_FILES_ADVICE, RolloutCounts,
@@ -33,17 +35,16 @@ pub use rollouts::{
 };
 
 pub(crate) use crate::keys::fleet::bundle::{FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
-pub(crate) use chunks::{
-    ChunkKeeper, check_key_length, chunk_key, claim_revision, collect_chunks, has_files, purge_chunks,
-    require_chunks,
+pub(crate) use crate::keys::fleet::leaves::{
+    Grant, LEAF_RECORDS_MAX, announce_hub, forget_hub, known_hubs, list_records,
 };
-pub(crate) use deploy::admission::{Admissions, Applicant, Position};
-pub(crate) use deploy::dial_back::{DialBack, is_test_link};
-pub(crate) use deploy::dial_test::{DialTest, has_uplink};
+pub(crate) use chunks::{
+    check_key_length, chunk_key, claim_revision, collect_chunks, has_files, purge_chunks, require_chunks,
+};
+pub(crate) use deploy::admission::{Applicant, Position};
+pub(crate) use deploy::dial_test::has_uplink;
 pub(crate) use deploy::halt::{add_spread_evidence, limited_bundle, remember_rejection};
 pub(crate) use deploy::inventory::Inventory;
-pub(crate) use deploy::leaf_table::Fleet;
-pub(crate) use deploy::leases::ReportLeases;
 pub(crate) use deploy::places::initial_places;
 pub(crate) use deploy::registers::{
     InvalidReport, limit_absent_keys, remove_machine, validate_report, value_stamp, write_report,
@@ -52,18 +53,14 @@ pub(crate) use deploy::resume::{ResumeError, Resumption};
 pub(crate) use deploy::roles::{Pool, awaits_pass, consumer_id, held_place, rejected_version};
 pub(crate) use deploy::slots::{Slot, find_slot};
 pub(crate) use diagnosis::diagnose;
-pub(crate) use incidents::DeploymentIncidents;
-pub(crate) use leaf_hub::registers::{
-    announce_hub, carry_over_removals, forget_hub, known_hubs, read_fleet, update_fleet,
-};
-pub(crate) use leaf_hub::views::{list_leaves, list_records};
-pub(crate) use leaf_hub::{Grant, HubContext, LEAF_RECORDS_MAX, LeafHub};
+pub(crate) use leaf_hub::views::list_leaves;
+pub(crate) use leaf_hub::{HubContext, LeafHub};
 pub(crate) use leaf_uplink::{Heartbeat, Uplink};
-pub(crate) use rollouts::local::LocalRollouts;
 pub(crate) use rollouts::survey::{ReadinessSurvey, UNRESPONSIVE, members_with_agents, responses_about};
 pub(crate) use rollouts::turns::ConsumerName;
 pub(crate) use rollouts::view::{rollout_view, rollout_without_value};
 pub(crate) use rollouts::warnings::preview_warnings;
+pub(crate) use state::Fleet;
 
 /// The messages between a leaf and its hub.
 pub mod leaf_protocol {

@@ -129,7 +129,7 @@ fn erase_rollouts(
             staged.push(key.to_string());
         }
     }
-    agent.rollouts.erase_output_now(engine, agent.history.as_deref(), now);
+    agent.fleet.rollouts.erase_output_now(engine, agent.history.as_deref(), now);
     staged
 }
 

@@ -5,31 +5,31 @@ use crate::agent::state::Agent;
 use crate::cluster::rebuild::NewerHub;
 use crate::fleet::{
     ConnectionId, Heartbeat, HubContext, LeafHub, LeafIdentity, LeafRefusal, SessionId, Uplink, UplinkInput,
-    announce_hub, known_hubs, list_leaves, list_records, read_fleet, update_fleet,
+    announce_hub, known_hubs, list_leaves, list_records,
 };
 use crate::incidents::Fault;
 use crate::keys::scope::Scope;
 use crate::keys::write::is_active_member;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
-use rumormill_core::{Duration, Event, Instant, Status};
+use rumormill_core::{Duration, Instant, Status};
 use rumormill_rollout::Connectivity;
 
 impl Agent {
     /// Lets the node serve leaves. Call this before the first input.
     pub fn become_hub(&mut self) {
-        self.hub = Some(Box::default());
+        self.fleet.hub = Some(Box::default());
         self.guard.is_hub = true;
     }
 
     /// Makes the node a leaf with this number of hubs. Call this before the first input. The engine must never have a peer.
     pub fn become_leaf(&mut self, hub_count: usize, seed: u64, now: Instant) {
-        self.uplink = Some(Box::new(Uplink::new(hub_count, seed, &self.engine, now)));
+        self.fleet.uplink = Some(Box::new(Uplink::new(hub_count, seed, &self.engine, now)));
     }
 
     /// Sets the longest interval between the messages of an idle leaf. Zero selects the default.
     pub fn set_leaf_heartbeat(&mut self, interval: Duration) {
-        if let Some(uplink) = &mut self.uplink {
+        if let Some(uplink) = &mut self.fleet.uplink {
             uplink.heartbeat = Heartbeat::new(interval);
         }
     }
@@ -40,7 +40,7 @@ impl Agent {
     /// Returns the reason for rejecting the connection.
     pub fn admit_leaf(&mut self, identity: &LeafIdentity, now: Instant) -> Result<(), LeafRefusal> {
         self.require_no_newer_hub(now)?;
-        self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.admit(identity, &self.engine, now)
+        self.fleet.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.admit(identity, &self.engine, now)
     }
 
     /// Handles the first message of an admitted connection.
@@ -54,21 +54,24 @@ impl Agent {
     ) -> Result<SessionId, LeafRefusal> {
         let now = self.input_time.get();
         self.require_no_newer_hub(now)?;
-        self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.open(identity, frame, &self.engine, now)
+        self.fleet.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.open(identity, frame, &self.engine, now)
     }
 
     /// Handles a later message. Returns the time for which the driver must not read the next one.
     pub fn handle_leaf_frame(&mut self, session: SessionId, frame: &[u8], now: Instant) -> Duration {
         self.input_time.set(now);
-        let context =
-            HubContext { engine: &mut self.engine, fleet: &mut self.fleet, history: self.history.as_deref() };
-        self.hub.as_mut().map_or(Duration::ZERO, |hub| hub.handle_frame(session, frame, context, now))
+        let context = HubContext {
+            engine: &mut self.engine,
+            leaf_table: &mut self.fleet.leaf_table,
+            history: self.history.as_deref(),
+        };
+        self.fleet.hub.as_mut().map_or(Duration::ZERO, |hub| hub.handle_frame(session, frame, context, now))
     }
 
     /// Handles the end of a connection, or its silence for [`SILENCE_MAX`](crate::fleet::leaf_protocol::SILENCE_MAX).
     pub fn close_leaf_session(&mut self, session: SessionId, now: Instant) {
         self.input_time.set(now);
-        if let Some(hub) = &mut self.hub {
+        if let Some(hub) = &mut self.fleet.hub {
             hub.close(session, None, &mut self.engine, now);
         }
     }
@@ -76,18 +79,18 @@ impl Agent {
     /// Handles an event of a leaf's connection to a hub.
     pub fn handle_uplink(&mut self, connection: ConnectionId, input: UplinkInput, now: Instant) {
         self.input_time.set(now);
-        if let Some(uplink) = &mut self.uplink {
+        if let Some(uplink) = &mut self.fleet.uplink {
             uplink.handle(connection, input, &mut self.engine, now);
         }
     }
 
     /// Returns the number of connected leaves, or `None` unless the node is a hub.
     pub fn leaf_count(&self) -> Option<usize> {
-        self.hub.as_deref().map(LeafHub::leaf_count)
+        self.fleet.hub.as_deref().map(LeafHub::leaf_count)
     }
 
     pub fn leaves(&self, after: &str) -> LeafList {
-        list_leaves(after, &self.engine, &self.fleet)
+        list_leaves(after, &self.engine, &self.fleet.leaf_table)
     }
 
     pub fn leaf_records(&self, after: &str) -> LeafRecords {
@@ -96,70 +99,44 @@ impl Agent {
 
     /// Returns `None` unless the node is a leaf.
     pub fn uplink_view(&self) -> Option<UplinkView> {
-        self.uplink.as_deref().map(Uplink::view)
+        self.fleet.uplink.as_deref().map(Uplink::view)
     }
 
     /// Returns the keys that a leaf has, or `None` if the node is no leaf or has not copied them yet.
     pub fn mirrored_scope(&self) -> Option<&Scope> {
-        Some(&self.uplink.as_ref()?.grant()?.scope)
-    }
-
-    pub(in crate::agent) fn leaves_deadline(&self) -> Option<Instant> {
-        self.hub.as_ref().and_then(|hub| hub.deadline()).or_else(|| self.uplink.as_ref()?.deadline())
-    }
-
-    pub(in crate::agent) fn on_event_for_leaves(&mut self, event: &Event, now: Instant) {
-        if let Some(uplink) = &mut self.uplink {
-            if matches!(event, Event::Round { .. }) {
-                let unix_now = self.engine.state().unix(now);
-                self.incidents.on_fault(
-                    self.engine.id(),
-                    Fault::Uplink,
-                    uplink.fault(now),
-                    self.engine.members(),
-                    unix_now,
-                );
-            }
-            return uplink.on_event(event, &mut self.engine, now);
-        }
-        match event {
-            Event::Changed { key, .. } => {
-                update_fleet(key, &mut self.fleet, self.engine.state());
-                if let Some(hub) = &mut self.hub {
-                    hub.on_key_changed(key, &mut self.engine, now);
-                }
-            }
-            Event::Round { .. } => self.on_round_for_leaves(now),
-            _ => {}
-        }
+        Some(&self.fleet.uplink.as_ref()?.grant()?.scope)
     }
 
     /// Does the work that is due, and returns its next output. The engine may then have new outputs too.
     pub(in crate::agent) fn poll_leaves(&mut self, now: Instant) -> Option<Output> {
-        if let Some(hub) = &mut self.hub {
+        if let Some(hub) = &mut self.fleet.hub {
             hub.notify(now);
-            hub.wake_waiting_leaves(&self.engine, &self.fleet, now);
+            hub.wake_waiting_leaves(&self.engine, &self.fleet.leaf_table, now);
             return hub.outputs.pop_front().map(Output::Hub);
         }
-        let uplink = self.uplink.as_mut()?;
+        let uplink = self.fleet.uplink.as_mut()?;
         uplink.advance(&mut self.engine, now);
         uplink.outputs.pop_front().map(Output::Uplink)
     }
 
-    pub(in crate::agent) fn on_store_replaced_for_leaves(&mut self) {
-        self.fleet = read_fleet(self.engine.state());
-        if let Some(hub) = &mut self.hub {
-            hub.close_all();
+    pub(in crate::agent) fn on_round_for_leaves(&mut self, now: Instant) {
+        if let Some(uplink) = &self.fleet.uplink {
+            let unix_now = self.engine.state().unix(now);
+            self.incidents.on_fault(
+                self.engine.id(),
+                Fault::Uplink,
+                uplink.fault(now),
+                self.engine.members(),
+                unix_now,
+            );
+            return;
         }
-    }
-
-    fn on_round_for_leaves(&mut self, now: Instant) {
         let is_synced =
             self.engine.sync_status().state == SyncState::Synced && is_active_member(&self.engine);
         if is_synced {
-            announce_hub(self.hub.is_some(), &mut self.engine, now);
+            announce_hub(self.fleet.hub.is_some(), &mut self.engine, now);
         }
-        let Some(hub) = &mut self.hub else { return };
+        let Some(hub) = &mut self.fleet.hub else { return };
         match self.guard.newer_hub(now) {
             NewerHub::Absent => {}
             NewerHub::Reached => return hub.disconnect_all(LeafRefusal::Superseded, &mut self.engine, now),
@@ -170,7 +147,7 @@ impl Agent {
         let lacks_member = diallable.any(|member| matches!(member.status, Status::Suspect | Status::Down));
         // A leaf has each of its values from a hub, which a restarted node may not list.
         let lacks_hub = known_hubs(self.engine.state()).any(|node| !self.engine.members().is_active(&node));
-        let is_cut_off = self.rollouts.connectivity(&self.engine) == Connectivity::CutOff;
+        let is_cut_off = self.fleet.rollouts.connectivity(&self.engine) == Connectivity::CutOff;
         hub.set_settled(is_synced && !lacks_member && !lacks_hub && !is_cut_off, now);
     }
 

@@ -7,6 +7,9 @@ use rumormill_core::wire::{CloseReason, FRAME_BYTES_MAX};
 use rumormill_core::{CloseCode, Duration, Engine, Input, Instant, LinkId, Output, Store};
 use std::collections::{BTreeMap, VecDeque};
 
+/// The lowest number of a dialled link that only tests a connection. The engine numbers its links from zero, and never reaches it.
+pub(crate) const FIRST_TEST_LINK_NUMBER: u64 = 1 << 61;
+
 /// Maximum number of received frames that wait on a paused link.
 const WAITING_FRAMES_MAX: usize = 1_024;
 
@@ -154,4 +157,9 @@ impl GuardedLinks {
 pub(super) fn held_refusal() -> CloseReason {
     let reason = "a node is held back, because its data is older than a restore; see `rumormill held`";
     CloseReason::new(CloseCode::Cluster, reason)
+}
+
+/// Returns `true` if this node has dialled the link only to test a connection.
+pub(super) fn is_test_link(link: LinkId) -> bool {
+    matches!(link, LinkId::Dialed(FIRST_TEST_LINK_NUMBER..))
 }

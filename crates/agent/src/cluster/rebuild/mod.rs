@@ -30,4 +30,5 @@ pub(crate) use epoch::check_stored_epoch;
 pub(crate) use guard::EpochGuard;
 pub(crate) use hold::NewerHub;
 pub(crate) use join::DeliberateJoin;
+pub(crate) use link::FIRST_TEST_LINK_NUMBER;
 pub(crate) use registers::node_that_stops_updates;

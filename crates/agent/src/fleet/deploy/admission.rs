@@ -7,7 +7,7 @@
 
 use super::halt::limited_bundle;
 use super::inventory::Inventory;
-use super::leaf_table::Fleet;
+use super::leaf_table::LeafTable;
 use super::places::Places;
 use super::registers::StoredReport;
 use super::roles::{Pool, Role, Standing, consumer_id, held_place};
@@ -111,7 +111,7 @@ impl Admissions {
         key: &Key,
         age_max: Duration,
         engine: &Engine<Store>,
-        fleet: &Fleet,
+        leaf_table: &LeafTable,
         now: Instant,
     ) -> Option<&Offers> {
         let is_fresh = self.0.get(key).is_some_and(|offers| now < offers.read_at + age_max);
@@ -120,7 +120,7 @@ impl Admissions {
             let previous = self.0.remove(key);
             let bundle = limited_bundle(key, engine.state())?;
             let previous = previous.filter(|previous| previous.version == bundle.version);
-            let offers = Inventory::read(engine, fleet).offers(key, &bundle, previous.as_ref(), now)?;
+            let offers = Inventory::read(engine, leaf_table).offers(key, &bundle, previous.as_ref(), now)?;
             self.0.insert(key.clone(), offers);
         }
         self.0.get(key)

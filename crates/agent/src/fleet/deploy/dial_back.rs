@@ -3,6 +3,7 @@
 //! The node names a few of its peers in a reserved register. Each of them dials it, and closes the link as soon as it is up.
 
 use super::dial_test::{self, dialled_link_number};
+use crate::cluster::rebuild::FIRST_TEST_LINK_NUMBER;
 use crate::keys::reserved::{Family, apply_write};
 use rumormill_core::engine::Output;
 use rumormill_core::store::{Key, Value};
@@ -16,7 +17,7 @@ const CLOSE_REASON: &str = "dial-back";
 const TTL: Duration = Duration::from_secs(10);
 
 /// The numbers of the links lie between those of the engine and those of the test of outgoing connections.
-const FIRST_LINK_NUMBER: u64 = dial_test::FIRST_LINK_NUMBER / 2;
+const FIRST_LINK_NUMBER: u64 = FIRST_TEST_LINK_NUMBER;
 
 /// Maximum number of peers that one request names, and of addresses that a peer dials for it.
 const PEERS_MAX: usize = 3;
@@ -102,11 +103,6 @@ impl DialBack {
         }
         true
     }
-}
-
-/// Returns `true` if this node has dialled the link for one of its two tests of connections.
-pub(crate) fn is_test_link(link: LinkId) -> bool {
-    matches!(link, LinkId::Dialed(FIRST_LINK_NUMBER..))
 }
 
 fn requested_addresses(key: &Key, engine: &Engine<Store>) -> Option<Vec<Address>> {

@@ -3,6 +3,7 @@
 //! A firewall usually spares established connections, so those prove nothing. The test dials as the engine does, waits for
 //! the peer's handshake and closes the link. The engine never sees these links.
 
+use crate::cluster::rebuild::FIRST_TEST_LINK_NUMBER;
 use rumormill_core::engine::Output;
 use rumormill_core::wire::{CloseReason, decode_hello};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Status, Store};
@@ -10,8 +11,8 @@ use rumormill_rollout::{Connectivity, running_generation};
 use std::collections::BTreeMap;
 use std::mem;
 
-/// The engine numbers its links from zero, and never reaches this number.
-pub(super) const FIRST_LINK_NUMBER: u64 = 1 << 62;
+/// The lower numbers of test links belong to the test of incoming connections.
+pub(super) const FIRST_LINK_NUMBER: u64 = 2 * FIRST_TEST_LINK_NUMBER;
 
 /// Maximum number of addresses in one round. After a failure, the next round continues with the others.
 const DIALS_MAX: usize = 8;

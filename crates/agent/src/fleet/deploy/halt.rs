@@ -4,7 +4,7 @@
 //! on both sides of a partition that have seen the rejections.
 
 use super::inventory::Inventory;
-use super::leaf_table::Fleet;
+use super::leaf_table::LeafTable;
 use super::marks::Marks;
 use super::registers::StoredReport;
 use super::roles::{Pool, held_place, is_installed, rejected_version};
@@ -88,10 +88,10 @@ pub(crate) fn add_spread_evidence(
     register: &Key,
     key: &Key,
     engine: &Engine<Store>,
-    fleet: &Fleet,
+    leaf_table: &LeafTable,
 ) {
     let Some(bundle) = limited_bundle(key, engine.state()) else { return };
-    let inventory = Inventory::read(engine, fleet);
+    let inventory = Inventory::read(engine, leaf_table);
     evidence.is_halted = inventory.halt(key, &bundle).is_some();
     evidence.spread_position_ppm = inventory.spread_position_ppm(register, key, &bundle.version);
 }

@@ -1,7 +1,7 @@
 //! Compares the reports of all machines with the present values of their keys.
 
 use super::health::instance_health;
-use super::leaf_table::Fleet;
+use super::leaf_table::LeafTable;
 use super::progress::Pauses;
 use super::registers::{StoredReport, read_reports};
 use crate::fleet::rollouts::turns::OLD_FILES_ADVICE;
@@ -27,7 +27,7 @@ const PARTIAL_DATA_WARNING: &str = "a template names a set or a counter, which a
      listing";
 
 pub(crate) struct Inventory<'a> {
-    fleet: &'a Fleet,
+    leaf_table: &'a LeafTable,
     pub(super) engine: &'a Engine<Store>,
     /// Without them, no deployment is stalled for its lack of progress.
     pub(super) pauses: Option<&'a Pauses>,
@@ -46,15 +46,15 @@ pub(crate) struct PresentValue {
 }
 
 impl<'a> Inventory<'a> {
-    /// Reads the reports of the members. `fleet` has those of the leaves.
-    pub(crate) fn read(engine: &'a Engine<Store>, fleet: &'a Fleet) -> Self {
-        Self::new(read_reports(None, engine.state()), engine, fleet)
+    /// Reads the reports of the members. `leaf_table` has those of the leaves.
+    pub(crate) fn read(engine: &'a Engine<Store>, leaf_table: &'a LeafTable) -> Self {
+        Self::new(read_reports(None, engine.state()), engine, leaf_table)
     }
 
     pub(crate) fn new(
         member_reports: Vec<StoredReport>,
         engine: &'a Engine<Store>,
-        fleet: &'a Fleet,
+        leaf_table: &'a LeafTable,
     ) -> Self {
         let mut reports_by_key: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for stored in member_reports.into_iter().map(Rc::new) {
@@ -62,7 +62,7 @@ impl<'a> Inventory<'a> {
                 reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
             }
         }
-        Self { engine, fleet, pauses: None, reports_by_key, health: OnceCell::new() }
+        Self { engine, leaf_table, pauses: None, reports_by_key, health: OnceCell::new() }
     }
 
     pub(crate) fn with_pauses(self, pauses: &'a Pauses) -> Self {
@@ -74,7 +74,8 @@ impl<'a> Inventory<'a> {
         for key in self.keys_in(scope) {
             list.deployments.push(self.deployment(&key));
         }
-        list.leaf_services = self.fleet.health.services(self.engine).map(|service| service.counts).collect();
+        list.leaf_services =
+            self.leaf_table.health.services(self.engine).map(|service| service.counts).collect();
         list
     }
 
@@ -87,7 +88,7 @@ impl<'a> Inventory<'a> {
                 nodes.insert(node);
             }
         }
-        for service in self.fleet.health.services(self.engine) {
+        for service in self.leaf_table.health.services(self.engine) {
             nodes.extend(service.failing.into_iter().flatten());
         }
         nodes.len()
@@ -99,7 +100,7 @@ impl<'a> Inventory<'a> {
     }
 
     fn keys_in(&self, scope: &Scope) -> impl Iterator<Item = Key> + use<'_> {
-        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX);
+        let mut keys = self.leaf_table.keys(scope, LEAF_KEYS_MAX);
         keys.extend(self.reports_by_key.keys().filter(|key| scope.contains(key)));
         sort_by(&mut keys, Ord::cmp);
         keys.dedup();
@@ -158,7 +159,7 @@ impl<'a> Inventory<'a> {
 
     /// Warns of leaves that could use the key. Unlike members, they are not listed, because a grant does not prove that they should.
     pub(crate) fn describe_unreported_leaves(&self, key: &Key, service: &str) -> Option<String> {
-        self.fleet.grants.describe_unreported(key, service, self.engine)
+        self.leaf_table.grants.describe_unreported(key, service, self.engine)
     }
 
     /// Returns the key's view if a machine has drifted. Every node asks this throughout a deployment, so the view is built only then.
@@ -181,7 +182,7 @@ impl<'a> Inventory<'a> {
         key: &Key,
     ) -> impl Iterator<Item = (&StoredReport, &InstalledKey, u32)> {
         let of_members = self.member_reports_of(key).map(|stored| (stored, 0));
-        of_members.chain(self.fleet.sample(key.as_str())).filter_map(move |(stored, similar)| {
+        of_members.chain(self.leaf_table.sample(key.as_str())).filter_map(move |(stored, similar)| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
             Some((stored, installed, similar))
         })
@@ -193,7 +194,7 @@ impl<'a> Inventory<'a> {
         key: &Key,
         is_selected: &dyn Fn(&StoredReport) -> bool,
     ) -> Vec<&StoredReport> {
-        let mut selected = self.fleet.select(key.as_str(), is_selected);
+        let mut selected = self.leaf_table.select(key.as_str(), is_selected);
         selected.extend(self.member_reports_of(key).filter(|stored| is_selected(stored)));
         selected
     }

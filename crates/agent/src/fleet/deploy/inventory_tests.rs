@@ -3,7 +3,7 @@
 use super::admission::{Admissions, Applicant, Position};
 use super::halt::{add_spread_evidence, remember_rejection};
 use super::inventory::Inventory;
-use super::leaf_table::Fleet;
+use super::leaf_table::LeafTable;
 use super::registers::{read_reports, write_report};
 use super::resume::ResumeError;
 use super::roles::Pool;
@@ -74,7 +74,7 @@ impl Node {
         }
         let register = self.store(report, &Scope::ALL).expect("the node has room");
         let mut evidence = Evidence::default();
-        add_spread_evidence(&mut evidence, &register, &key(), &self.0, &Fleet::default());
+        add_spread_evidence(&mut evidence, &register, &key(), &self.0, &LeafTable::default());
         evidence
     }
 
@@ -83,7 +83,7 @@ impl Node {
     }
 
     fn lift(&mut self) -> Result<(), ResumeError> {
-        let resumption = Inventory::read(&self.0, &Fleet::default()).plan_resume(&key())?;
+        let resumption = Inventory::read(&self.0, &LeafTable::default()).plan_resume(&key())?;
         resumption.apply(&key(), &mut self.0, Instant::ZERO);
         Ok(())
     }
@@ -215,7 +215,7 @@ fn no_claim_is_granted_until_the_excess_ones_are_withdrawn() {
     claims.sort_by_key(|(position, _)| *position);
     let respond = |node: &Node, claims: &[(Position, MachineReport)]| -> Vec<Admission> {
         let mut admissions = Admissions::default();
-        let offers = admissions.offers(&key(), Duration::ZERO, &node.0, &Fleet::default(), Instant::ZERO);
+        let offers = admissions.offers(&key(), Duration::ZERO, &node.0, &LeafTable::default(), Instant::ZERO);
         let offers = offers.expect("the bundle needs admission");
         let applicants = claims.iter().map(|(position, report)| Applicant {
             report,

@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock};
 const LISTED_MAX: usize = 200;
 
 #[derive(Debug, Default)]
-pub(crate) struct Fleet {
+pub(crate) struct LeafTable {
     pub(crate) health: LeafHealth,
     pub(crate) grants: LeafGrants,
     reports_by_leaf: BTreeMap<NodeId, Vec<Arc<StoredReport>>>,
@@ -60,7 +60,7 @@ impl KeyReports {
     }
 }
 
-impl Fleet {
+impl LeafTable {
     /// Replaces the reports of a leaf.
     pub(crate) fn set_reports(&mut self, leaf: &NodeId, reports: Vec<StoredReport>, store: &Store) {
         let previous = self.reports_by_leaf.remove(leaf).unwrap_or_default();

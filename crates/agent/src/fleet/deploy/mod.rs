@@ -1,4 +1,4 @@
-//! A node's part in deployments: the format of bundles, and the inventory. [`installer`](crate::fleet::installer) has the consumer's part.
+//! A node's part in deployments: the inventory, and the admission of machines. [`installer`](crate::fleet::installer) has the consumer's part.
 
 pub(crate) mod registers;
 pub(crate) mod leases;

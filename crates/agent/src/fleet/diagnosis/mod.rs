@@ -9,7 +9,7 @@ mod failures;
 mod machines;
 
 use crate::fleet::deploy::inventory::Inventory;
-use crate::fleet::deploy::leaf_table::Fleet;
+use crate::fleet::deploy::leaf_table::LeafTable;
 use crate::fleet::rollouts::consumed::ConsumedKeys;
 use crate::fleet::rollouts::view;
 use crate::history::state::HistoryState;
@@ -46,13 +46,13 @@ pub(crate) fn diagnose(
     incidents: &[IncidentView],
     history: Option<&HistoryState>,
     engine: &Engine<Store>,
-    fleet: &Fleet,
+    leaf_table: &LeafTable,
     now: Instant,
 ) -> Diagnosis {
     let store = engine.state();
     let mut diagnosis = Diagnosis::default();
     let mut failures = Failures::new(service, incidents);
-    let inventory = Inventory::read(engine, fleet);
+    let inventory = Inventory::read(engine, leaf_table);
     diagnosis.edits = describe_edits(service, &failures, &inventory);
     for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
         let plan = &status.plan;

@@ -4,7 +4,7 @@ use super::protocol::{LeafReport, PlaceOffer, SpreadAdvice};
 use crate::fleet::deploy::admission::{Admissions, Applicant, Offers, Position};
 use crate::fleet::deploy::halt::limited_bundle;
 use crate::fleet::deploy::inventory::Inventory;
-use crate::fleet::deploy::leaf_table::Fleet;
+use crate::fleet::deploy::leaf_table::LeafTable;
 use crate::fleet::deploy::places::initial_places;
 use crate::fleet::deploy::registers::{StoredReport, read_reports};
 use crate::fleet::deploy::roles::{Pool, needs_place, rejected_version};
@@ -80,12 +80,12 @@ impl Adviser {
         reports: &[&LeafReport],
         key: &Key,
         engine: &Engine<Store>,
-        fleet: &mut Fleet,
+        leaf_table: &mut LeafTable,
         now: Instant,
     ) -> Option<SpreadAdvice> {
-        let mut advice = self.halt_of(key, engine, fleet, now)?;
+        let mut advice = self.halt_of(key, engine, leaf_table, now)?;
         let version = &advice.version;
-        advice.position_ppm = fleet.spread_position_ppm(leaf, key, version);
+        advice.position_ppm = leaf_table.spread_position_ppm(leaf, key, version);
         let Some(own_offers) = &mut advice.offers else { return Some(advice) };
         for sent in reports.iter().filter(|sent| needs_place(&sent.report.0, version)) {
             let report = &sent.report.0;
@@ -93,7 +93,7 @@ impl Adviser {
             let position = Position::new(leaf.as_str(), report, version);
             let mut admission = Admission::Waiting;
             if !advice.is_halted
-                && let Some(offers) = self.admissions.offers(key, REVIEW_INTERVAL, engine, fleet, now)
+                && let Some(offers) = self.admissions.offers(key, REVIEW_INTERVAL, engine, leaf_table, now)
                 && offers.version == *version
             {
                 admission = offers.admit_leaf(Applicant { report, position, pool });
@@ -115,7 +115,12 @@ impl Adviser {
     }
 
     /// Returns the next few leaves whose wait has ended.
-    pub(super) fn review(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) -> Vec<NodeId> {
+    pub(super) fn review(
+        &mut self,
+        engine: &Engine<Store>,
+        leaf_table: &LeafTable,
+        now: Instant,
+    ) -> Vec<NodeId> {
         let mut woken = Vec::new();
         if self.deadline().is_none_or(|at| now < at) {
             return woken;
@@ -123,10 +128,10 @@ impl Adviser {
         self.review_at = now + REVIEW_INTERVAL;
         for (key, mut queue) in mem::take(&mut self.queues) {
             // A leaf asks for advice when it receives another value.
-            let advice = self.halt_of(&key, engine, fleet, now);
+            let advice = self.halt_of(&key, engine, leaf_table, now);
             let Some(advice) = advice.filter(|advice| advice.version == queue.version) else { continue };
             if !advice.is_halted {
-                let offers = self.admissions.offers(&key, REVIEW_INTERVAL, engine, fleet, now);
+                let offers = self.admissions.offers(&key, REVIEW_INTERVAL, engine, leaf_table, now);
                 woken.extend(queue.take_offered(offers));
             }
             if !queue.leaves.is_empty() {
@@ -140,7 +145,7 @@ impl Adviser {
         &mut self,
         key: &Key,
         engine: &Engine<Store>,
-        fleet: &Fleet,
+        leaf_table: &LeafTable,
         now: Instant,
     ) -> Option<SpreadAdvice> {
         if now >= self.halts_expire_at {
@@ -152,7 +157,7 @@ impl Adviser {
             let rejections = self.member_rejections.get_or_insert_with(|| read_rejections(engine.state()));
             let of_version =
                 rejections.iter().filter(|stored| rejected_version(&stored.report) == Some(&bundle.version));
-            let inventory = Inventory::new(of_version.cloned().collect(), engine, fleet);
+            let inventory = Inventory::new(of_version.cloned().collect(), engine, leaf_table);
             let is_halted = inventory.halt(key, &bundle).is_some();
             let offers = initial_places(key, &bundle, engine.state()).map(|_| Vec::new());
             let covers_unhealthy = bundle.options.paces_unhealthy();

@@ -5,15 +5,16 @@ use super::protocol::{
     HubMessage, KeyAdvice, LEAF_MESSAGE_BYTES_MAX, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
     REQUEST_ITEMS_MAX, RESPONSE_TIMEOUT, stored_size,
 };
-use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_key};
+use super::registers::LeafState;
 use super::responses::{self, Differences};
 use super::subscriptions::Subscriptions;
 use super::throttle::{Throttle, WRITE_COST, read_cost};
 use crate::LOG_TARGET;
-use crate::fleet::deploy::leaf_table::Fleet;
+use crate::fleet::deploy::leaf_table::LeafTable;
 use crate::fleet::deploy::registers::{RunningHub, limit_absent_keys, validate_report};
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
+use crate::keys::fleet::leaves::{Grant, LeafIdentity, RecordKind, parse_record_key};
 use crate::keys::write::is_active_member;
 use bytes::Bytes;
 use rumormill_core::engine::SyncState;
@@ -79,7 +80,7 @@ pub enum LeafRefusal {
 /// The parts of the agent with which a hub responds.
 pub(crate) struct HubContext<'a> {
     pub(crate) engine: &'a mut Engine<Store>,
-    pub(crate) fleet: &'a mut Fleet,
+    pub(crate) leaf_table: &'a mut LeafTable,
     pub(crate) history: Option<&'a History>,
 }
 
@@ -209,8 +210,8 @@ impl LeafHub {
     ) -> Duration {
         let Some(session) = self.sessions.get(&id) else { return Duration::ZERO };
         let name = session.identity.name.clone();
-        let HubContext { engine, fleet, history } = context;
-        let context = HubContext { engine: &mut *engine, fleet, history };
+        let HubContext { engine, leaf_table, history } = context;
+        let context = HubContext { engine: &mut *engine, leaf_table, history };
         let cost = decode(frame).and_then(|message| self.respond(id, message, context, now)).unwrap_or_else(|refusal| {
             if refusal == LeafRefusal::InvalidMessage {
                 warn!(target: LOG_TARGET, leaf = %name, "closed the connection of a leaf that has sent an invalid message");
@@ -297,8 +298,13 @@ impl LeafHub {
     }
 
     /// Notifies the next few leaves that need no longer wait for a place.
-    pub(crate) fn wake_waiting_leaves(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
-        for leaf in self.adviser.review(engine, fleet, now) {
+    pub(crate) fn wake_waiting_leaves(
+        &mut self,
+        engine: &Engine<Store>,
+        leaf_table: &LeafTable,
+        now: Instant,
+    ) {
+        for leaf in self.adviser.review(engine, leaf_table, now) {
             let Some(id) = self.sessions_by_name.get(&leaf).copied() else { continue };
             // A leaf that has just connected receives its advice with the response to its first status.
             if self.sessions[&id].reports.is_some() {
@@ -356,7 +362,7 @@ impl LeafHub {
         context: HubContext<'_>,
         now: Instant,
     ) -> Result<HubMessage, LeafRefusal> {
-        let HubContext { engine, fleet, history } = context;
+        let HubContext { engine, leaf_table, history } = context;
         let session = self.sessions.get_mut(&id).expect("the caller has found the session");
         session.detect_copied_file(engine);
         let Session { identity, grant, reports, .. } = session;
@@ -378,7 +384,7 @@ impl LeafHub {
         let limits = HistoryLimits::new(history, engine.state());
         let mut advice = Vec::new();
         for (key, reports) in reports_by_first_key(&state) {
-            let spread = self.adviser.advise(&name, &reports, &key, engine, fleet, now);
+            let spread = self.adviser.advise(&name, &reports, &key, engine, leaf_table, now);
             let purged_until_us = limits.purged_until_us(&key);
             if spread.is_some() || purged_until_us > 0 {
                 advice.push(Record(KeyAdvice { key, purged_until_us, spread }));

@@ -21,11 +21,6 @@ pub(crate) mod views;
 
 pub(crate) use hub::{HubContext, LeafHub};
 pub use hub::{HubOutput, LeafRefusal, SessionId};
-pub(crate) use registers::Grant;
-pub use registers::{InvalidGrant, LeafIdentity};
 
 #[cfg(test)]
 mod tests;
-
-/// Maximum number of records in one request of a restore.
-pub(crate) const LEAF_RECORDS_MAX: usize = 250;

@@ -1,13 +1,14 @@
 //! A hub with leaves that send anything.
 
 use super::protocol::*;
-use super::registers::update_fleet;
-use super::{Grant, HubContext, HubOutput, LeafHub, LeafIdentity, LeafRefusal, SessionId};
+use super::registers::update_leaf_table;
+use super::{HubContext, HubOutput, LeafHub, LeafRefusal, SessionId};
 use crate::fleet::chunks::{ChunkHash, chunk_key};
 use crate::fleet::deploy::inventory::Inventory;
-use crate::fleet::deploy::leaf_table::Fleet;
+use crate::fleet::deploy::leaf_table::LeafTable;
 use crate::fleet::incidents::DeploymentIncidents;
 use crate::keys::fleet::bundle::Bundle;
+use crate::keys::fleet::leaves::{Grant, LeafIdentity};
 use crate::keys::scope::Scope;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -39,7 +40,7 @@ const EARLIER_CHUNK: [u8; 32] = [3; 32];
 
 struct TestHub {
     engine: Engine<Store>,
-    fleet: Fleet,
+    leaf_table: LeafTable,
     hub: LeafHub,
     changed_keys: BTreeSet<String>,
     now: Instant,
@@ -70,7 +71,13 @@ impl TestHub {
                 }
             }
         }
-        Self { engine, fleet: Fleet::default(), hub: LeafHub::default(), changed_keys: BTreeSet::new(), now }
+        Self {
+            engine,
+            leaf_table: LeafTable::default(),
+            hub: LeafHub::default(),
+            changed_keys: BTreeSet::new(),
+            now,
+        }
     }
 
     fn connect(&mut self, name: &str, prefix: &str) -> SessionId {
@@ -88,7 +95,8 @@ impl TestHub {
 
     /// Returns the pause that the hub requires.
     fn receive(&mut self, session: SessionId, frame: &[u8]) -> Duration {
-        let context = HubContext { engine: &mut self.engine, fleet: &mut self.fleet, history: None };
+        let context =
+            HubContext { engine: &mut self.engine, leaf_table: &mut self.leaf_table, history: None };
         let pause = self.hub.handle_frame(session, frame, context, self.now);
         self.handle_events();
         pause
@@ -97,7 +105,7 @@ impl TestHub {
     fn handle_events(&mut self) {
         while let Some(output) = self.engine.poll() {
             if let Output::Event(Event::Changed { key, .. }) = output {
-                update_fleet(&key, &mut self.fleet, self.engine.state());
+                update_leaf_table(&key, &mut self.leaf_table, self.engine.state());
                 self.hub.on_key_changed(&key, &mut self.engine, self.now);
                 self.changed_keys.insert(key.to_string());
             }
@@ -116,7 +124,7 @@ impl TestHub {
     }
 
     fn machines(&self, name: &str) -> Vec<MachineView> {
-        Inventory::read(&self.engine, &self.fleet).deployment(&key(name)).machines
+        Inventory::read(&self.engine, &self.leaf_table).deployment(&key(name)).machines
     }
 
     /// Connects a leaf that reports a shared key and one of its own.
@@ -132,7 +140,7 @@ impl TestHub {
 
     fn incidents(&self) -> Vec<DeploymentIncident> {
         let mut incidents = DeploymentIncidents::default();
-        incidents.refresh(&self.engine, &self.fleet, self.now);
+        incidents.refresh(&self.engine, &self.leaf_table, self.now);
         incidents.report()
     }
 
@@ -338,7 +346,7 @@ fn failing_leaves_are_one_incident_whatever_keys_they_use() {
     hub.connect_with_health("leaf-0", MachineHealth::Up);
     assert_eq!(hub.incidents()[0].title, "shop is failing on 299 of 300 online leaves");
     assert!(!hub.incidents()[0].is_critical);
-    assert_eq!(Inventory::read(&hub.engine, &hub.fleet).failing_machine_count(), 299);
+    assert_eq!(Inventory::read(&hub.engine, &hub.leaf_table).failing_machine_count(), 299);
 }
 
 #[test]
@@ -389,7 +397,7 @@ fn past_rejections_and_missing_values_do_not_hide_drift() {
             hub.handle_events();
         }
     }
-    assert!(Inventory::read(&hub.engine, &hub.fleet).keys().any(|listed| listed == key("shop/399")));
+    assert!(Inventory::read(&hub.engine, &hub.leaf_table).keys().any(|listed| listed == key("shop/399")));
 }
 
 #[test]
@@ -412,6 +420,6 @@ fn rejection_counts_only_while_its_bundle_is_the_value() {
         hub.engine.set(&key("shop/conf"), value, None, hub.now).expect("a register");
         hub.handle_events();
         // This limit leaves no room for keys without incidents.
-        assert_eq!(hub.fleet.keys(&Scope::ALL, 1).len(), troubled_count);
+        assert_eq!(hub.leaf_table.keys(&Scope::ALL, 1).len(), troubled_count);
     }
 }

@@ -3,8 +3,8 @@
 use super::chunks::{ChunkQueue, ChunkRequest};
 use super::mirror::Mirror;
 use crate::LOG_TARGET;
-use crate::fleet::leaf_hub::Grant;
 use crate::fleet::leaf_hub::protocol::{Entry, KeyRange, LeafMessage, REQUEST_ITEMS_MAX};
+use crate::keys::fleet::leaves::Grant;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,7 +12,7 @@ use crate::fleet::leaf_hub::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX, RESPONSE_TIMEOUT,
     stored_size,
 };
-use crate::fleet::leaf_hub::{Grant, InvalidGrant};
+use crate::keys::fleet::leaves::{Grant, InvalidGrant};
 use crate::keys::reserved::Family;
 use bytes::Bytes;
 use rumormill_api::inventory::MachineHealth;

@@ -13,7 +13,7 @@ pub(crate) const FORMAT: u32 = 1;
 /// The format of a bundle with private or literal files.
 pub(crate) const FORMAT_WITH_MARKS: u32 = 2;
 
-/// The format of a bundle whose `archive` is the hash of a [manifest](crate::fleet::chunks).
+/// The format of a bundle whose `archive` is the hash of a [manifest](super::chunks).
 pub(crate) const FORMAT_WITH_CHUNKS: u32 = 3;
 
 /// Maximum size of a compressed archive. In Base64, it leaves 4 kB of a rollout's plan for the other fields and the canaries.

@@ -106,7 +106,7 @@ pub(in crate::request) async fn confirm_aborts(
 
 /// Returns `true` if another node acknowledges this node's writes within two seconds, or if there is no other node.
 pub(in crate::request) async fn confirm_writes(session: &impl Session) -> Result<bool, Stopped> {
-    let connectivity = call(session, |agent, _| agent.rollouts.connectivity(&agent.engine)).await?;
+    let connectivity = call(session, |agent, _| agent.fleet.rollouts.connectivity(&agent.engine)).await?;
     if connectivity == Connectivity::Alone {
         return Ok(true);
     }

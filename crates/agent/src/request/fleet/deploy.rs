@@ -251,7 +251,7 @@ impl Deployment {
             )?;
             claim_revision(&self.key, true, &mut agent.engine, now);
         }
-        collect_chunks(&self.key, agent.chunks.grace, &mut agent.engine, now);
+        collect_chunks(&self.key, agent.fleet.chunks.grace, &mut agent.engine, now);
         Ok(start)
     }
 
@@ -260,7 +260,7 @@ impl Deployment {
         let Some(manifest) = manifest_of(&self.bundle) else { return Ok(()) };
         agent.require_member()?;
         require_chunks(&self.key, &self.value(), agent.engine.state())?;
-        agent.chunks.claim_upload(&self.key, manifest, &mut agent.engine, now);
+        agent.fleet.chunks.claim_upload(&self.key, manifest, &mut agent.engine, now);
         Ok(())
     }
 
@@ -297,7 +297,7 @@ impl Deployment {
     /// is also cut off, so `no_canaries` accepts that.
     fn require_no_conflict(&self, agent: &Agent) -> Result<(), RolloutError> {
         let key = &self.key;
-        let is_cut_off = agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff;
+        let is_cut_off = agent.fleet.rollouts.connectivity(&agent.engine) == Connectivity::CutOff;
         if is_cut_off && !self.body.no_canaries {
             let refusal = "this node is cut off from its cluster; use a connected node; if all others are offline, pass \
                            the field `no_canaries`, and each machine tests the bundle when it returns"

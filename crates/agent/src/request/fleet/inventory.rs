@@ -63,8 +63,14 @@ impl Request for ReportMachine {
             }
             if let Some(installed) = report.keys.first() {
                 let key = Key::new(&installed.key)?;
-                add_spread_evidence(&mut response.evidence, &register, &key, &agent.engine, &agent.fleet);
-                if agent.uplink.is_none() {
+                add_spread_evidence(
+                    &mut response.evidence,
+                    &register,
+                    &key,
+                    &agent.engine,
+                    &agent.fleet.leaf_table,
+                );
+                if agent.fleet.uplink.is_none() {
                     add_admission(&mut response.evidence, &report, &register, &key, agent, now);
                 }
             }
@@ -80,7 +86,7 @@ impl Request for ReportMachine {
                     response.value = store.register(&key).map(|value| Json(value.to_raw()));
                 }
             }
-            if let Some(uplink) = &agent.uplink {
+            if let Some(uplink) = &agent.fleet.uplink {
                 add_advice_of_hub(&mut response, &report, uplink, agent.engine.state());
             }
             Ok(response)
@@ -130,7 +136,7 @@ fn store_report(
         return Ok(register);
     }
     report.rejected_version = remember_rejection(&report, previous.as_ref());
-    if let Some(uplink) = &agent.uplink {
+    if let Some(uplink) = &agent.fleet.uplink {
         limit_absent_keys(&mut report);
         uplink
             .check_report(&report, &register, &agent.engine)
@@ -138,7 +144,7 @@ fn store_report(
     } else {
         report.absent_keys.clear();
     }
-    agent.report_leases.renew(register.clone(), now);
+    agent.fleet.report_leases.renew(register.clone(), now);
     write_report(&report, register.clone(), &mut agent.engine, now);
     Ok(register)
 }
@@ -154,11 +160,11 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.has_checks = checks.covers_all_instances;
     evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);
     evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());
-    if let Some(uplink) = &agent.uplink {
+    if let Some(uplink) = &agent.fleet.uplink {
         evidence.is_connected = uplink.is_connected();
         evidence.has_uplink = Some(uplink.is_connected());
     } else {
-        let connectivity = agent.rollouts.connectivity(&agent.engine);
+        let connectivity = agent.fleet.rollouts.connectivity(&agent.engine);
         evidence.is_connected = connectivity != Connectivity::CutOff;
         evidence.has_uplink = has_uplink(connectivity, &agent.engine);
     }
@@ -193,7 +199,8 @@ fn add_admission(
     evidence.admission_covers_retries = true;
     // Earlier offers could lack the claims that the trial's catch-up has delivered.
     if awaits_pass(report, &bundle.version)
-        && let Some(offers) = agent.admissions.offers(key, Duration::ZERO, &agent.engine, &agent.fleet, now)
+        && let Some(offers) =
+            agent.fleet.admissions.offers(key, Duration::ZERO, &agent.engine, &agent.fleet.leaf_table, now)
     {
         let position = Position::new(register.as_str(), report, &bundle.version);
         let pool = Pool::of_health(evidence.is_healthy);
@@ -203,7 +210,7 @@ fn add_admission(
 
 /// Returns `true` if another node has the stored report. A leaf does not wait, because its consumer repeats the request.
 async fn confirm_report(session: &impl Session) -> Result<bool, Stopped> {
-    match call(session, |agent, _| agent.uplink.as_deref().map(Uplink::is_acknowledged)).await? {
+    match call(session, |agent, _| agent.fleet.uplink.as_deref().map(Uplink::is_acknowledged)).await? {
         Some(is_acknowledged) => Ok(is_acknowledged),
         None => confirm_writes(session).await,
     }
@@ -251,10 +258,10 @@ fn assist_trial(
         key: report.keys.first()?.key.clone(),
         path: report.path.clone(),
     };
-    let turn_since = agent.rollouts.turns.handle_report(name, progress.clone(), now);
+    let turn_since = agent.fleet.rollouts.turns.handle_report(name, progress.clone(), now);
     // A result from before the turn could show the effects of another trial.
     let is_queued = progress.phase == TrialPhase::Waiting && turn_since.is_none();
-    if let Some(uplink) = &mut agent.uplink {
+    if let Some(uplink) = &mut agent.fleet.uplink {
         if !is_queued {
             uplink.start_tests(&progress, now);
         }
@@ -263,20 +270,20 @@ fn assist_trial(
         return Some(evidence);
     }
     if progress.needs_dial && !is_queued {
-        agent.dial_test.start(progress.needs_uplink, &agent.engine, now);
+        agent.fleet.dial_test.start(progress.needs_uplink, &agent.engine, now);
     }
     let expects_dial_back =
-        progress.needs_dial_back && !is_queued && agent.dial_back.request(&mut agent.engine, now);
+        progress.needs_dial_back && !is_queued && agent.fleet.dial_back.request(&mut agent.engine, now);
     if progress.needs_catch_up && !is_queued {
         agent.engine.gossip_once(now);
     }
-    let is_alone = agent.rollouts.connectivity(&agent.engine) == Connectivity::Alone;
+    let is_alone = agent.fleet.rollouts.connectivity(&agent.engine) == Connectivity::Alone;
     let caught_up_at = if is_alone { Some(now) } else { agent.engine.caught_up_at() };
     let mut evidence = TrialEvidence::default();
     evidence.turn_since_us = turn_since.map(Instant::as_micros);
-    evidence.dial_passed_since_us = agent.dial_test.passed_since.map(Instant::as_micros);
-    evidence.dial_failed_since_us = agent.dial_test.failed_since.map(Instant::as_micros);
-    evidence.accepted_us = agent.dial_back.accepted_at.map(Instant::as_micros);
+    evidence.dial_passed_since_us = agent.fleet.dial_test.passed_since.map(Instant::as_micros);
+    evidence.dial_failed_since_us = agent.fleet.dial_test.failed_since.map(Instant::as_micros);
+    evidence.accepted_us = agent.fleet.dial_back.accepted_at.map(Instant::as_micros);
     evidence.expects_dial_back = expects_dial_back;
     evidence.caught_up_us = caught_up_at.map(Instant::as_micros);
     Some(evidence)

@@ -146,9 +146,9 @@ pub(super) async fn survey_participants(
 
 /// Gives a survey its ID, and writes its request.
 pub(super) fn begin_survey(mut survey: ReadinessSurvey, agent: &mut Agent, now: Instant) -> ReadinessSurvey {
-    agent.survey_count += 1;
+    agent.fleet.survey_count += 1;
     let writer = agent.engine.state().writer();
-    survey.id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.survey_count]);
+    survey.id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.fleet.survey_count]);
     apply_write(survey.request_write(), &mut agent.engine, now);
     survey
 }
@@ -185,7 +185,7 @@ impl StartRequest {
     /// Returns the plan for the current members and the current value, and the writes that would start it.
     fn plan(&self, agent: &mut Agent, now: Instant) -> Result<(Plan, [Write; 2]), RolloutError> {
         require_synced(agent)?;
-        if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff && !self.allows_cut_off {
+        if agent.fleet.rollouts.connectivity(&agent.engine) == Connectivity::CutOff && !self.allows_cut_off {
             return Err(RolloutError::Refused(
                 "this node is cut off from its cluster, whose machines would all receive the value without trying \
                  it; use a connected node, or pass the field `alone` if the other nodes no longer exist".to_owned(),

@@ -59,9 +59,9 @@ impl UploadChunks {
         if !values.is_empty() {
             admit_plan(agent)?;
         }
-        agent.chunks.claim_upload(&key, manifest, &mut agent.engine, now);
+        agent.fleet.chunks.claim_upload(&key, manifest, &mut agent.engine, now);
         if has_sent_manifest {
-            agent.chunks.on_manifest_received(&key, manifest, agent.engine.state());
+            agent.fleet.chunks.on_manifest_received(&key, manifest, agent.engine.state());
         }
         for (hash, value) in values {
             let register = chunk_key(&key, hash).expect("the key is short enough");

@@ -124,7 +124,7 @@ fn previous_revision<'a>(
         return Err(unknown("it is missing data"));
     }
     // Other nodes may have rolled back meanwhile, and this later write would override them.
-    if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff {
+    if agent.fleet.rollouts.connectivity(&agent.engine) == Connectivity::CutOff {
         return Err(unknown("it is cut off from its cluster"));
     }
     if latest == LatestChange::MissingCommit {
