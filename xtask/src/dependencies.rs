@@ -1,5 +1,5 @@
 //! Checks the dependencies between workspace packages against a table of allowed ones. The tests also compare
-//! the dependencies between the modules of `core` with the diagram in ARCHITECTURE.md.
+//! the dependencies between the modules of `core` and of `agent` with their layers in ARCHITECTURE.md.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -85,7 +85,7 @@ mod tests {
     use serde_json::json;
     use std::collections::{BTreeMap, BTreeSet};
     use std::fs;
-    use std::path::Path;
+    use std::path::{Path, PathBuf};
 
     fn package(name: &str, dependencies: &[(&str, Option<&str>)]) -> Value {
         let dependencies: Vec<Value> =
@@ -129,35 +129,36 @@ mod tests {
 
     type Graph = BTreeMap<String, BTreeSet<String>>;
 
-    /// Returns the dependencies between the top-level modules of `core`, from the `crate::` paths in their
-    /// files. Dependencies on `base` are omitted.
-    fn module_dependencies(src: &Path) -> Graph {
-        let modules: BTreeSet<String> = fs::read_dir(src)
-            .unwrap()
-            .map(|entry| entry.unwrap())
-            .filter(|entry| entry.path().is_dir())
-            .map(|entry| entry.file_name().into_string().unwrap())
-            .collect();
+    fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+        fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path())
+    }
+
+    /// Returns the lines of a file, or of all files in a directory, without those that are comments.
+    fn read_code(path: &Path) -> String {
+        if path.is_dir() {
+            return entries(path).map(|path| read_code(&path)).collect();
+        }
+        let text = fs::read_to_string(path).unwrap();
+        text.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("//")).collect()
+    }
+
+    /// Returns the code of each top-level module whose file or directory is selected.
+    fn read_modules(src: &Path, is_selected: fn(&Path) -> bool) -> BTreeMap<String, String> {
+        let paths = entries(src).filter(|path| is_selected(path));
+        paths.map(|path| (path.file_stem().unwrap().to_str().unwrap().to_owned(), read_code(&path))).collect()
+    }
+
+    /// Returns the dependencies between modules, from the `crate::` paths in their code.
+    fn module_dependencies(modules: &BTreeMap<String, String>) -> Graph {
         let mut dependencies = Graph::new();
-        for module in &modules {
-            let mut folders = vec![src.join(module)];
-            while let Some(folder) = folders.pop() {
-                for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-                    if path.is_dir() {
-                        folders.push(path);
-                        continue;
-                    }
-                    let text = fs::read_to_string(path).unwrap();
-                    let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-                    let used = code.flat_map(|line| line.split("crate::").skip(1));
-                    let used = used.filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next());
-                    let used =
-                        used.filter(|used| modules.contains(*used) && used != module && *used != "base");
-                    dependencies.entry(module.clone()).or_default().extend(used.map(str::to_owned));
+        for (module, code) in modules {
+            for path in code.split("crate::").skip(1) {
+                let used = path.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
+                if used != module && modules.contains_key(used) {
+                    dependencies.entry(module.clone()).or_default().insert(used.to_owned());
                 }
             }
         }
-        dependencies.retain(|_, used| !used.is_empty());
         dependencies
     }
 
@@ -170,13 +171,63 @@ mod tests {
     #[test]
     fn core_modules_match_diagram_and_have_no_cycle() {
         let root = Project::find().unwrap().root().to_owned();
-        let dependencies = module_dependencies(&root.join("core/src"));
+        // All modules can use `base`, so the diagram omits it.
+        let modules = read_modules(&root.join("core/src"), Path::is_dir);
+        let mut dependencies = module_dependencies(&modules);
+        dependencies.retain(|_, used| {
+            used.remove("base");
+            !used.is_empty()
+        });
         assert_eq!(dependencies, parse_diagram(&fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap()));
         let mut left = dependencies;
         while !left.is_empty() {
             let before = left.clone();
             left.retain(|_, used| used.iter().any(|used| before.contains_key(used)));
             assert!(left.len() < before.len(), "dependency cycle among {:?}", left.keys());
+        }
+    }
+
+    /// Returns the code of the agent's top-level modules, and their names in the order of the table in ARCHITECTURE.md.
+    fn read_agent() -> (BTreeMap<String, String>, Vec<String>) {
+        let root = Project::find().unwrap().root().to_owned();
+        let modules = read_modules(&root.join("crates/agent/src"), |path| !path.ends_with("lib.rs"));
+        let page = fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap();
+        let (_, rest) = page.split_once("### The agent\n").expect("the section exists");
+        let rows = rest.lines().take_while(|line| !line.starts_with('#'));
+        let first_cells = rows.filter_map(|row| row.strip_prefix('|')?.split('|').next());
+        let layers = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+        (modules, layers.map(str::to_owned).collect())
+    }
+
+    #[test]
+    fn agent_modules_use_only_earlier_layers() {
+        let (modules, layers) = read_agent();
+        assert_eq!(BTreeSet::from_iter(&layers), modules.keys().collect());
+        let position = |module: &String| layers.iter().position(|layer| layer == module);
+        for (module, used) in module_dependencies(&modules) {
+            for used in used {
+                assert!(position(&used) < position(&module), "{module} uses the later layer {used}");
+            }
+        }
+    }
+
+    #[test]
+    fn agent_has_at_most_15_top_level_entries() {
+        let count = entries(&Project::find().unwrap().root().join("crates/agent/src")).count();
+        assert!(count <= 15, "found {count} entries; add the new module to one of the layers");
+    }
+
+    #[test]
+    fn fleet_is_used_only_through_its_exports() {
+        let root = Project::find().unwrap().root().to_owned();
+        // The compiler rejects a path through a private module.
+        for line in read_code(&root.join("crates/agent/src/fleet/mod.rs")).lines() {
+            let declares_file = line.contains("mod ") && line.ends_with(';');
+            assert!(!(declares_file && line.starts_with("pub")), "this module must be private: {line}");
+        }
+        let (modules, layers) = read_agent();
+        for layer in layers.iter().skip_while(|layer| *layer != "fleet").skip(1) {
+            assert!(!modules[layer].contains("keys::fleet"), "{layer} must import the formats from `fleet`");
         }
     }
 }
