@@ -35,3 +35,6 @@ pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
 
 /// The target of the agent's log messages. The documented filter `rumormill_node=debug` must select them.
 const LOG_TARGET: &str = "rumormill_node::agent";
+
+/// The installer runs in `rumormill sync` instead of a node, and the default filter of that command names this target.
+const SYNC_LOG_TARGET: &str = "rumormill::automation::sync";

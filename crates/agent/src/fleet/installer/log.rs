@@ -1,8 +1,8 @@
 //! Logs each change of the reported state, and the mistakes that would leave a new machine waiting.
 
-use super::SYNC_LOG_TARGET;
 use super::node_view::Logged;
 use super::state::Installer;
+use crate::SYNC_LOG_TARGET;
 use crate::fleet::deploy::inventory::describe_cause;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::MachineReport;

@@ -32,6 +32,3 @@ pub use journal::Journal;
 pub use releases::{Release, StoredReleases};
 pub use state::{Installer, InstallerConfig};
 pub use work::{Step, StepError};
-
-/// The installer runs in `rumormill sync` instead of a node, and the default filter of that command names this target.
-const SYNC_LOG_TARGET: &str = "rumormill::automation::sync";

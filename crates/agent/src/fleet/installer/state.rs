@@ -1,6 +1,5 @@
 //! The state of one `sync` process, and the transitions that several inputs share.
 
-use super::SYNC_LOG_TARGET;
 use super::backoff::Backoff;
 use super::journal::{Change, Journal};
 use super::node_view::{Canary, NodeView};
@@ -10,6 +9,7 @@ use super::turn::Schedule;
 use super::uplink::UplinkMemory;
 use super::verdict::{RECOVERY_TIME, Recovery, Symptom, Verdict};
 use super::work::{Job, Purpose, Work};
+use crate::SYNC_LOG_TARGET;
 use crate::fleet::chunks::manifest_of;
 use crate::keys::fleet::bundle::Bundle;
 use rumormill_api::inventory::MachineCause;

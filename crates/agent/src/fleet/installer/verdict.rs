@@ -1,9 +1,9 @@
 //! Observes the machine after a switch that no trial judges. After a restore, this shows whether the change had caused the
 //! failure.
 
-use super::SYNC_LOG_TARGET;
 use super::journal::{Change, Journal};
 use super::reach::Reach;
+use crate::SYNC_LOG_TARGET;
 use rumormill_api::reports::Evidence;
 use rumormill_core::{Duration, Instant};
 use tracing::warn;
