@@ -7,7 +7,7 @@
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
-use rumormill_agent::write::WRITER_RANDOM_BITS;
+use rumormill_agent::keys::write::WRITER_RANDOM_BITS;
 use rumormill_core::{Generation, Instant};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};

@@ -99,7 +99,7 @@ pub use net::address;
 #[doc(hidden)]
 pub use os::{atomic_file, mountinfo, rlimit};
 #[doc(hidden)]
-pub use rumormill_agent::prefix;
+pub use rumormill_agent::keys::prefix;
 #[doc(hidden)]
 pub use runtime::events;
 #[doc(hidden)]
@@ -119,8 +119,8 @@ pub use net::faults::Faults;
 pub use net::proxy::{InvalidProxy, Proxy};
 pub use rate_limit::{RateLimit, RateLimitError};
 pub use rumormill_agent::NotReady;
-pub use rumormill_agent::rate_limit::RateDecision;
-pub use rumormill_agent::shards::Shards;
+pub use rumormill_agent::services::shards::Shards;
+pub use rumormill_agent::tasks::rate_limit::RateDecision;
 pub use rumormill_core::merge::{Merge, MergeError};
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;

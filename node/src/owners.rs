@@ -5,7 +5,7 @@
 
 use crate::cluster::Updates;
 use crate::handle::{NodeHandle, Stopped};
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
 use rumormill_api::MemberView;
 use rumormill_core::{NodeId, Status};
 use std::cmp::Reverse;

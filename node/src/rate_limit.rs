@@ -3,7 +3,7 @@
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::rate_limits::{RATE_LIMITS_MAX, SharedTable};
 use ring::digest::{SHA256, digest};
-use rumormill_agent::rate_limit::{RateDecision, UserHash};
+use rumormill_agent::tasks::rate_limit::{RateDecision, UserHash};
 use rumormill_core::NodeId;
 use std::fmt;
 use std::sync::Arc;

@@ -5,7 +5,7 @@
 //! nor this node. Reads return the stable value until the commit. Only *consumers*, such as
 //! `rumormill render --staged`, receive the new value earlier.
 
-pub use rumormill_agent::rollouts::RolloutError;
+pub use rumormill_agent::fleet::RolloutError;
 pub use rumormill_api::rollouts::{
     AbortedRollouts, FailureView, Obstacle, ParticipantState, ParticipantView, RevokedRollouts, RolloutList,
     RolloutRequest, RolloutStart, RolloutState, RolloutView, RolloutWarning,

@@ -3,7 +3,7 @@
 use crate::cluster::Updates;
 use crate::handle::{NodeHandle, Stopped};
 use crate::typed::{Publisher, Watched};
-use rumormill_agent::shards::{Shards, assign_shards, eligible_instances};
+use rumormill_agent::services::shards::{Shards, assign_shards, eligible_instances};
 use rumormill_api::Catalog;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use crate::observability::subscription::Subscription;
 use crate::read::{ScopedReader, WatchFeed};
 use crate::runtime::events::WatchFrom;
 use futures_util::Stream;
-use rumormill_agent::convert::to_entry_view;
+use rumormill_agent::keys::convert::to_entry_view;
 use rumormill_api::exact;
 use rumormill_api::{MemberEvent, WatchEvent};
 use std::pin::Pin;

@@ -4,10 +4,10 @@ use crate::cluster::PendingAction;
 use crate::handle::{Failure, NodeHandle, SharedCluster, until};
 use crate::node::Node;
 use crate::text::node_id;
-use rumormill_agent::convert;
-use rumormill_agent::demo::{DemoError, Director, Machines, STEP_INTERVAL};
+use rumormill_agent::keys::convert;
+use rumormill_agent::keys::write::{ChangeError, ValidatedChange, to_engine_duration, to_store_value};
+use rumormill_agent::observe::demo::{DemoError, Director, Machines, STEP_INTERVAL};
 use rumormill_agent::request::{Session, StartRollout};
-use rumormill_agent::write::{ChangeError, ValidatedChange, to_engine_duration, to_store_value};
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::shop::{

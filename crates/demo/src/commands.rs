@@ -1,7 +1,7 @@
 //! Executes the commands that an observer sends on its socket.
 
 use crate::handle::{Failure, NodeHandle};
-use rumormill_agent::convert::{self, Entry};
+use rumormill_agent::keys::convert::{self, Entry};
 use rumormill_agent::observe::{self, ClockOffsetEstimate, FactFilter, QueryError, QuerySource};
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_api::sample::SampleRequest;

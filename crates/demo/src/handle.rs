@@ -3,10 +3,10 @@
 use crate::cluster::Cluster;
 use crate::node::Node;
 use crate::text::node_id;
+use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange, to_engine_duration};
 use rumormill_agent::observe::{QueryError, member_address};
 use rumormill_agent::request::{Request, Session, WriteKey};
 use rumormill_agent::services::InstanceError;
-use rumormill_agent::write::{ChangeError, Condition, ValidatedChange, to_engine_duration};
 use rumormill_agent::{Agent, FlushError, Stopped};
 use rumormill_api::demo::shop::{MACHINE_COUNT, machine_index};
 use rumormill_core::engine::AckId;

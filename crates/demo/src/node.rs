@@ -2,9 +2,9 @@
 
 use crate::observer::Observer;
 use crate::text::{host, node_id};
+use rumormill_agent::fleet::RolloutStartMarks;
 use rumormill_agent::history::HistorySettings;
 use rumormill_agent::observe::{self, FACTS_MAX, MinuteStats, TraceBuffer};
-use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::{Agent, AgentConfig, Output, Recovered};
 use rumormill_api::demo::shop::OUTBOUND_ONLY;
 use rumormill_api::demo::{DemoKind, TAG};

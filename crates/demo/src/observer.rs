@@ -1,7 +1,7 @@
 //! Collects the changes of a node for one observer.
 
 use crate::text::encode;
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
 use rumormill_agent::observe::{FactMessage, facts_after};
 use rumormill_api::exact::ServerMessage;
 use rumormill_api::{Gone, StatusView};

@@ -2,12 +2,13 @@
 
 use crate::handle::{Failure, NodeHandle, SharedCluster, until};
 use crate::text::node_id;
-use rumormill_agent::checks::{CheckTracker, Outcome, Schedule};
+use rumormill_agent::Stopped;
+use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId};
+use rumormill_agent::keys::convert;
+use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::request::{Publish, Session};
-use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId};
 use rumormill_agent::services::MonitorOwner;
-use rumormill_agent::tokens::Scope;
-use rumormill_agent::{Stopped, convert};
+use rumormill_agent::services::network_checks::{CheckTracker, Outcome, Schedule};
 use rumormill_api::demo::shop::{
     CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE, apply_response, new_consumer, render_home_page,
 };

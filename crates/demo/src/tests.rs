@@ -2,7 +2,7 @@
 
 use crate::Server;
 use crate::text::host;
-use rumormill_agent::demo::DemoError;
+use rumormill_agent::observe::demo::DemoError;
 use rumormill_api::demo::stage::{Fault, MachineView, StageView};
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
 use rumormill_core::{Duration, Instant};

@@ -11,7 +11,7 @@ use fastcdc::v2020::FastCDC;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use ring::digest::{SHA256, digest};
-use rumormill_agent::chunks::{Chunk, ChunkHash, parse_manifest};
+use rumormill_agent::fleet::{Chunk, ChunkHash, parse_manifest};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use std::collections::BTreeMap;
 use std::io::{self, Write};

@@ -1,6 +1,6 @@
 //! The reasons that files cannot form a bundle, and the limits that they name.
 
-use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::fleet::ChunkHash;
 use std::collections::BTreeMap;
 
 pub(super) const PATH_BYTES_MAX: usize = 255;

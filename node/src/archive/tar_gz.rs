@@ -11,7 +11,7 @@ use bytes::Bytes;
 use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use rumormill_agent::deploy::ARCHIVE_BYTES_MAX;
+use rumormill_agent::fleet::ARCHIVE_BYTES_MAX;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read, Write};

@@ -2,7 +2,7 @@ use super::*;
 use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::fleet::ChunkHash;
 use rumormill_api::deployments::FileDiff;
 use rumormill_core::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};

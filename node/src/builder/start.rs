@@ -18,7 +18,7 @@ use crate::runtime::discovery;
 use crate::runtime::scheduling::Scheduling;
 use crate::trust::{Certificate, CertificateError, KeyProofs};
 use prometheus::Registry;
-use rumormill_agent::seeds::report_unresolved;
+use rumormill_agent::tasks::seeds::report_unresolved;
 use rumormill_api::Protection;
 use rumormill_core::{Address, Writer};
 use std::net::SocketAddr;

@@ -8,7 +8,7 @@ use crate::os::data_directory::DataDirectory;
 use crate::runtime::commit_task::StateFile;
 use rumormill_agent::files::Files;
 use rumormill_agent::history::HistorySettings;
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::keys::write::to_engine_duration;
 use rumormill_agent::{Recovered, Savers};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};

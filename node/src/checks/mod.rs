@@ -18,4 +18,4 @@ pub use crate::trust::https::{parse_ca, reload_system_roots};
 pub use monitor::Monitor;
 pub use probe::run_declared;
 pub use request::parse_http_options;
-pub use rumormill_agent::checks::{HttpTarget, Outcome, Report, Schedule, Target};
+pub use rumormill_agent::services::network_checks::{HttpTarget, Outcome, Report, Schedule, Target};

@@ -1,7 +1,7 @@
 //! Decides where registered checks may connect. Checks in a node's configuration are not restricted.
 
 use ipnet::IpNet;
-use rumormill_agent::checks::CheckRequester;
+use rumormill_agent::services::network_checks::CheckRequester;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, UdpSocket};
 use std::str::FromStr;

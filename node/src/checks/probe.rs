@@ -7,7 +7,7 @@ use super::redirect;
 use super::tls::{self, TlsError};
 use crate::net::{resolver, tcp};
 use crate::trust::Stream;
-use rumormill_agent::checks::{CheckRequester, Outcome, Target};
+use rumormill_agent::services::network_checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use std::error::Error;
 use std::io;

@@ -1,7 +1,7 @@
 //! Resolves the redirects of an HTTP check. Only the path can change, so a redirect reaches no new address.
 
 use hyper::{Request, Uri, header};
-use rumormill_agent::checks::escape_url;
+use rumormill_agent::services::network_checks::escape_url;
 
 /// Returns the path and query to request next, or `None` if `location` has another scheme, host or port. `url` is that of the
 /// check, and `request` is the one that was redirected.

@@ -1,7 +1,7 @@
 //! Converts the checks in a request into definitions, and applies the node's rules for network checks.
 
 use crate::checks::policy::{CheckPolicy, Forbidden};
-use rumormill_agent::checks::{CheckRequester, HttpTarget, Schedule, Target};
+use rumormill_agent::services::network_checks::{CheckRequester, HttpTarget, Schedule, Target};
 use rumormill_agent::services::{
     CHECK_PREFIX, CheckDefinition, CheckKind, INTERVAL_MS_MIN, MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK,
     NetworkCheck, RegistrationApi, SERF_CHECK,

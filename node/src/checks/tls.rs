@@ -1,7 +1,7 @@
 //! The TLS client of HTTPS health checks.
 
 use crate::trust::https::{self, NoRoots};
-use rumormill_agent::checks::HttpTarget;
+use rumormill_agent::services::network_checks::HttpTarget;
 use rustls::{CertificateError, Error};
 use std::io;
 use std::sync::Arc;

@@ -11,7 +11,7 @@ use crate::handle::{NodeHandle, Stopped};
 use axum::Json;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::convert::VERSION;
+use rumormill_agent::keys::convert::VERSION;
 use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::{Address, CheckResult, Status, service_name};
 use serde_json::{Value, json};

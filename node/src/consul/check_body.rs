@@ -6,7 +6,7 @@ use super::objects::parse_status;
 use super::unsupported;
 use crate::checks::request::{CheckError, CheckRegistrant, reject_reserved_check_id};
 use axum::http::StatusCode;
-use rumormill_agent::checks::{HttpTarget, Schedule, TIMES_MS, Target};
+use rumormill_agent::services::network_checks::{HttpTarget, Schedule, TIMES_MS, Target};
 use rumormill_agent::services::{CheckDefinition, CheckKind, INTERVAL_MS_MIN, RegistrationApi};
 use rumormill_core::Health;
 use std::collections::BTreeMap;

@@ -10,8 +10,8 @@ use crate::handle::NodeHandle;
 use crate::observability::log::warn_once;
 use crate::services::InstanceError;
 use axum::http::StatusCode;
-use rumormill_agent::checks::CheckRequester;
 use rumormill_agent::request::{DeregisterCheck, Heartbeat, Register, RegisterCheck, SetNodeMaintenance};
+use rumormill_agent::services::network_checks::CheckRequester;
 use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition, MAINTENANCE_PREFIX, Registration};
 
 pub(super) async fn apply_agent_write(

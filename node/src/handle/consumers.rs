@@ -2,7 +2,7 @@
 
 use super::node_handle::NodeHandle;
 use rumormill_agent::Stopped;
-use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId, TooManyConsumers};
+use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId, TooManyConsumers};
 use rumormill_api::rollouts::ConsumerView;
 use std::time::Duration;
 use tokio::runtime::Handle;

@@ -1,7 +1,7 @@
 //! The requests that a leaf refuses, or serves only in part.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::write::ChangeError;
+use rumormill_agent::keys::write::ChangeError;
 use std::future::pending;
 
 /// The error for a read of keys that a leaf does not have. An empty result would suggest that they do not exist.

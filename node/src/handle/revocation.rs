@@ -2,8 +2,8 @@
 
 use super::node_handle::NodeHandle;
 use crate::trust::{Keys, RotateKeysError, TokenId};
+use rumormill_agent::keys::write::ChangeError;
 use rumormill_agent::request::Revoke;
-use rumormill_agent::write::ChangeError;
 use rumormill_api::rollouts::RevokedRollouts;
 
 impl NodeHandle {

@@ -1,9 +1,9 @@
 //! Starts, reads and aborts rollouts.
 
 use super::node_handle::NodeHandle;
+use rumormill_agent::fleet::RolloutError;
+use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::request::{AbortRollout, StartRollout};
-use rumormill_agent::rollouts::RolloutError;
-use rumormill_agent::tokens::Scope;
 use rumormill_api::rollouts::{RolloutList, RolloutRequest, RolloutStart, RolloutView};
 use rumormill_core::store::Key;
 

@@ -1,9 +1,9 @@
 //! Runs the agent's requests on tokio.
 
 use super::node_handle::NodeHandle;
+use rumormill_agent::keys::write::ChangeError;
 use rumormill_agent::request::{self, Request, Session};
 use rumormill_agent::services::InstanceError;
-use rumormill_agent::write::ChangeError;
 use rumormill_agent::{Agent, FlushError, Stopped};
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};

@@ -1,13 +1,13 @@
 //! Writes keys, counters and sets.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::convert::{Entry, to_entry_view};
-use rumormill_agent::request::{Request, WriteKey, save};
-use rumormill_agent::write::{
+use rumormill_agent::keys::convert::{Entry, to_entry_view};
+use rumormill_agent::keys::write::{
     Change, ChangeError, Condition, ValidatedChange, Written, depends_on_stored_data, parse_client_key,
 };
 #[cfg(doc)]
-use rumormill_agent::write::{TTL_MAX, TTL_MIN};
+use rumormill_agent::keys::write::{TTL_MAX, TTL_MIN};
+use rumormill_agent::request::{Request, WriteKey, save};
 use rumormill_api::EntryView;
 use rumormill_core::store::Value;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use crate::trust::{Stream, is_plaintext_peer};
 use bytes::Bytes;
 use hyper::header::{self, HeaderValue};
 use hyper::{StatusCode, Uri};
-use rumormill_agent::leaf_hub::protocol::{HUB_MESSAGE_BYTES_MAX, SUBPROTOCOL};
+use rumormill_agent::fleet::leaf_protocol::{HUB_MESSAGE_BYTES_MAX, SUBPROTOCOL};
 use std::time::Duration;
 use std::{fmt, io};
 use tokio::time::timeout;

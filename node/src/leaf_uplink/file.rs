@@ -4,7 +4,7 @@ use crate::net::address::{InvalidAddress, parse_address};
 use crate::os::{files, small_file};
 use crate::text::{Extent, decode_text};
 use crate::trust::leaf::LeafCredential;
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 use rumormill_api::leaves::NewLeaf;
 use rumormill_core::{Address, NodeId};
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,7 @@ use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
-use rumormill_agent::checks::basic_authorization;
+use rumormill_agent::services::network_checks::basic_authorization;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;

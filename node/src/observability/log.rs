@@ -3,7 +3,7 @@
 //! `info` covers what operators need, such as members joining and leaving, and `debug` covers every message
 //! exchange. A recurring problem is logged once as a warning and then at `debug`.
 
-use rumormill_agent::misconfiguration::Misconfiguration;
+use rumormill_agent::cluster::misconfiguration::Misconfiguration;
 use rumormill_core::engine::{Due, Notice, SyncState};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};

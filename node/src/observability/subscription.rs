@@ -1,6 +1,6 @@
 //! The changes that each subscriber has yet to receive, and the limit on their total size.
 
-use rumormill_agent::reserved::is_watched;
+use rumormill_agent::keys::reserved::is_watched;
 use rumormill_api::MemberEvent;
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Instant, Kind, NodeId};

@@ -8,7 +8,7 @@ use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
 use crate::runtime::events::{WatchFrom, WatchStart};
 use futures_util::{Stream, StreamExt, stream};
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
 use rumormill_api::exact::WatchEvent;
 use rumormill_core::NodeId;
 use std::sync::Arc;

@@ -2,9 +2,8 @@
 
 use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
-use rumormill_agent::convert;
-use rumormill_agent::convert::Entry;
-use rumormill_agent::reserved::{is_listed, is_watched};
+use rumormill_agent::keys::convert::{self, Entry};
+use rumormill_agent::keys::reserved::{is_listed, is_watched};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::runtime::events::{WatchFrom, WatchStart};
 use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::status;
 use crate::trust::{Credential, Invalidated, Scope};
-use rumormill_agent::chunks::ChunkAccess;
+use rumormill_agent::fleet::ChunkAccess;
 use rumormill_api::exact::WatchEvent;
 use rumormill_api::{MinuteList, StatusView};
 use rumormill_core::TraceRecord;

@@ -4,7 +4,7 @@ use super::page::{self, KeySelection, Page, PageItem, Remainder};
 use super::reader::{ReadInterrupted, ScopedReader};
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::budget::Reservation;
-use rumormill_agent::convert::{Entry, to_entry_view};
+use rumormill_agent::keys::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot. On a leaf, a page fails

@@ -5,7 +5,7 @@ use super::*;
 use crate::runtime::events::WatchFrom;
 use crate::trust::{Claims, Invalidated, Key, LatestToken};
 use crate::{Node, NodeHandle};
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
 use rumormill_api::Role;
 use serde_json::json;
 use std::net::TcpListener;

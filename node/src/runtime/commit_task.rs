@@ -9,12 +9,11 @@
 use super::disk::CommitHandle;
 use super::logic::StoreCaller;
 use super::scheduling::{Scheduling, select_by};
-use rumormill_agent::Savers;
-use rumormill_agent::WriteFileError;
-use rumormill_agent::commit::{
+use rumormill_agent::history::RewriteResult;
+use rumormill_agent::tasks::commit::{
     BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
 };
-use rumormill_agent::history::RewriteResult;
+use rumormill_agent::{Savers, WriteFileError};
 use rumormill_core::store::Saved;
 use rumormill_core::{Address, NodeId};
 use rumormill_disk::{CommitError, Disk, LockedDirectory};
@@ -275,8 +274,8 @@ mod tests {
     use crate::{Node, NodeHandle};
     use futures_util::FutureExt;
     use futures_util::future::join_all;
+    use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange};
     use rumormill_agent::request::{ConfirmedWrite, WriteKey};
-    use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
     use std::collections::BTreeSet;
     use tempfile::TempDir;
 

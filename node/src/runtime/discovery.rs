@@ -1,4 +1,4 @@
-//! Resolves the names of seeds. [`rumormill_agent::seeds`] decides when, and which addresses the node joins.
+//! Resolves the names of seeds. [`rumormill_agent::tasks::seeds`] decides when, and which addresses the node joins.
 
 use super::logic::StoreCaller;
 use crate::net::address::{pin_to_ip, socket_address};
@@ -6,7 +6,7 @@ use crate::net::resolver;
 use crate::observability::log::warn_once;
 use futures_util::future::BoxFuture;
 use hyper::Uri;
-use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
+use rumormill_agent::tasks::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 use rumormill_core::Address;
 use std::collections::BTreeSet;
 use std::io;

@@ -1,8 +1,8 @@
 //! Waits for the commits of the data directory.
 
 use rumormill_agent::Stopped;
-use rumormill_agent::commit::{CommitProgress, DISK_WAIT_MAX, wait_timed_out};
 use rumormill_agent::history::RewriteResult;
+use rumormill_agent::tasks::commit::{CommitProgress, DISK_WAIT_MAX, wait_timed_out};
 use rumormill_api::DiskView;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

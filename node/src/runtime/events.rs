@@ -9,9 +9,9 @@ use crate::observability::subscription::{
     KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, is_watched_under_any,
 };
 use crate::observability::timings::LatencyHistograms;
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
+use rumormill_agent::keys::reserved::is_listed;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
-use rumormill_agent::reserved::is_listed;
 use rumormill_api::Catalog;
 use rumormill_api::exact::WatchEvent;
 use rumormill_core::engine::{Notice, SyncState};

@@ -3,7 +3,7 @@
 use super::logic::StoreCaller;
 use super::scheduling::Scheduling;
 use rumormill_agent::files::Files;
-use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
+use rumormill_agent::fleet::{MarkUpdate, RolloutStartMarks};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

@@ -5,7 +5,7 @@
 use super::logic::{StoreCaller, StoreDriver};
 use crate::clock::Clock;
 use crate::observability::subscription::Subscription;
-use rumormill_agent::rate_limit::{RateDecision, RateTable, UserHash};
+use rumormill_agent::tasks::rate_limit::{RateDecision, RateTable, UserHash};
 use rumormill_core::Duration;
 use rumormill_core::store::Key;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use crate::leaf_uplink::{LeafFile, dial_hub};
 use crate::net::connector::Connector;
 use bytes::Bytes;
 use rumormill_agent::Stopped;
-use rumormill_agent::leaf_uplink::{ConnectionId, UplinkInput, UplinkOutput};
+use rumormill_agent::fleet::{ConnectionId, UplinkInput, UplinkOutput};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};

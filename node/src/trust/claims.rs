@@ -1,7 +1,7 @@
 //! The claims of an access token: its role, its name and its scope.
 
 use data_encoding::BASE64URL_NOPAD;
-use rumormill_agent::tokens::{InvalidScope, Scope};
+use rumormill_agent::keys::scope::{InvalidScope, Scope};
 use rumormill_api::Role;
 use rumormill_core::{InvalidMetadata, Service};
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use super::proof::{DerivedKeys, expand, find_matching_key, to_header_value};
 use super::tls::ChannelBinding;
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 
 /// The header in which a leaf names itself, as `NAME:ID`.
 const IDENTITY: HeaderName = HeaderName::from_static("rumormill-leaf");

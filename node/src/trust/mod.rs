@@ -34,9 +34,10 @@ pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::RotateKeysError;
 pub(crate) use proof::{Credential, Invalidated, KEY, KeyProofs, ROLE, invalidated, while_valid};
-pub(crate) use rumormill_agent::tokens::Scope;
+pub use rumormill_agent::keys::scope::InvalidScope;
+pub(crate) use rumormill_agent::keys::scope::Scope;
 pub use rumormill_agent::tokens::{
-    InvalidScope, InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
+    InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
 };
 pub use rumormill_api::Role;
 pub(crate) use stream::Stream;

@@ -3,7 +3,7 @@
 use super::error::ValueError;
 use super::watched::{Publisher, Watched};
 use crate::handle::NodeHandle;
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
 use rumormill_core::store::Key;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tracing::warn;

@@ -4,9 +4,9 @@ use super::error::ValueError;
 use super::follow::follow_key;
 use super::watched::Watched;
 use crate::handle::NodeHandle;
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
+use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_agent::request::{Request, WriteKey, save};
-use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_core::merge::{
     Merge, MergeError, UnknownFields, apply_update, encode, merge_all, merge_for_update,
 };

@@ -5,8 +5,8 @@
 use super::ONE_AT_A_TIME;
 use super::leaves::{KEY, client, enrol, start_node};
 use futures_util::{StreamExt, stream};
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::leaf_hub::protocol::{
+use rumormill_agent::fleet::Bundle;
+use rumormill_agent::fleet::leaf_protocol::{
     HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport, SpreadAdvice,
 };
 use rumormill_api::inventory::{DeploymentView, MachineHealth, MachineState, MachineView};

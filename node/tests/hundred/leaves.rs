@@ -5,11 +5,10 @@
 use super::ONE_AT_A_TIME;
 use futures_util::{StreamExt, stream};
 use hyper::Method;
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::leaf_hub::protocol::{
+use rumormill_agent::fleet::leaf_protocol::{
     HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport,
 };
-use rumormill_agent::leaf_uplink::Redial;
+use rumormill_agent::fleet::{Bundle, Redial};
 use rumormill_api::inventory::MachineHealth;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::reports::{InstalledKey, MachineReport};

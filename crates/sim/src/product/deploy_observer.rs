@@ -2,8 +2,7 @@
 
 use super::site::{Flaw, Site};
 use super::support::node_id;
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::installer::Step;
+use rumormill_agent::fleet::{Bundle, Step};
 use rumormill_api::deployments::DeployStart;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport, PlaceStage, TrialPhase, TrialProgress};

@@ -1,6 +1,6 @@
 //! Simulated directories, in which each file is one chunk.
 
-use rumormill_agent::chunks::{Chunk, ChunkHash};
+use rumormill_agent::fleet::{Chunk, ChunkHash};
 use rumormill_agent::request::ChunkedArchive;
 use rumormill_core::hash;
 use std::collections::BTreeSet;

@@ -2,9 +2,9 @@
 
 use super::neighbour::Neighbour;
 use super::support::{BUNDLE, SITE};
-use rumormill_agent::chunks::manifest_of;
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::installer::{Installer, InstallerConfig, Journal, Release, Step, StoredReleases};
+use rumormill_agent::fleet::{
+    Bundle, Installer, InstallerConfig, Journal, Release, Step, StoredReleases, manifest_of,
+};
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::{Duration, Health, Instant};
 use serde::{Deserialize, Serialize};

@@ -19,9 +19,11 @@ use axum::extract::{FromRequestParts, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
+use rumormill_agent::keys::write::{
+    ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
+};
 use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
-use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written};
 use rumormill_api::restores::AS_WRITTEN_HEADER;
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryView, KeyList, Role, SeenView, SetBody, SetChange, SetChanged,

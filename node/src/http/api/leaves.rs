@@ -11,7 +11,7 @@ use crate::trust::random::secure_random_bytes;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 use rumormill_agent::request::{GrantLeaf, LeafError, RemoveLeaf, RestoreLeaves};
 use rumormill_api::Role;
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRecords, LeafRemoval, NewLeaf, RestoredLeaves};

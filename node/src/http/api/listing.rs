@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use rumormill_agent::convert::Entry;
+use rumormill_agent::keys::convert::Entry;
 use std::convert::Infallible;
 
 /// Responds with the entries of `scan`. A result of several pages is streamed, and is aborted if a read fails.

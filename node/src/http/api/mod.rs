@@ -47,7 +47,7 @@ use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
 use rumormill_api::{
     CodeBody, CodeView, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody,
     Role, StatusView,

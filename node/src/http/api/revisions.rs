@@ -12,9 +12,9 @@ use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::http::StatusCode;
+use rumormill_agent::RevisionError;
+use rumormill_agent::keys::write::parse_client_key;
 use rumormill_agent::request::RollBackBundle;
-use rumormill_agent::revisions::RevisionError;
-use rumormill_agent::write::parse_client_key;
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView, RevisionList};
 
 pub(in crate::http) fn routes() -> Routes {

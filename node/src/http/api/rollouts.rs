@@ -14,8 +14,8 @@ use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
+use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId};
 use rumormill_agent::request::StartRollout;
-use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId};
 use rumormill_api::Role;
 use rumormill_api::rollouts::{
     ConsumerBody, ConsumerView, RolloutList, RolloutRequest, RolloutStart, RolloutView,

@@ -9,7 +9,7 @@ use crate::trust::{Credential, Scope, TokenId};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use rumormill_agent::chunks::ChunkAccess;
+use rumormill_agent::fleet::ChunkAccess;
 use rumormill_api::exact::Command;
 use rumormill_api::{PeerQuery, Role};
 use rumormill_core::service_name;

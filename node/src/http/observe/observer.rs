@@ -18,7 +18,7 @@ use crate::runtime::status::brief_status;
 use crate::trust::while_valid;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
 use rumormill_agent::observe::FactMessage;
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::{Gone, MemberView, StatusView};

@@ -1,6 +1,6 @@
 use super::fixture::{Fixture, Group};
 use super::{Process, begun, free_ports, rumormill, until, with_files};
-use rumormill_agent::leaf_hub::protocol::{HubMessage, LeafMessage};
+use rumormill_agent::fleet::leaf_protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
 use rumormill_node::leaf_uplink::{LeafFile, dial_hub};

@@ -2,7 +2,7 @@
 
 use super::data::{PEER, data_directory};
 use crate::support::plain_node;
-use rumormill_agent::rate_limit::{RateTable, UserHash};
+use rumormill_agent::tasks::rate_limit::{RateTable, UserHash};
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Generation, Instant, NodeId, Writer};
 use rumormill_disk::{Disk, LockedDirectory};

@@ -2,8 +2,8 @@
 
 use crate::product::cluster::Cluster;
 use crate::product::support::node_id;
+use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_agent::request::{ConfirmError, ConfirmedWrite, WriteKey};
-use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_core::store::{EntryKey, Key, Store};
 use rumormill_core::{Generation, State, Writer};
 use std::sync::mpsc;

@@ -2,9 +2,9 @@
 
 use crate::product::cluster::Cluster;
 use crate::product::support::{CONFIG, SHOP, key, node_id};
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
+use rumormill_agent::keys::reserved::is_listed;
 use rumormill_agent::request::{AcceptDataLoss, DecideHeld};
-use rumormill_agent::reserved::is_listed;
 use rumormill_agent::tokens::REVOKED_PREFIX;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;

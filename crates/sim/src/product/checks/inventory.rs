@@ -3,7 +3,7 @@
 use crate::product::cluster::Cluster;
 use crate::product::site::{Flaw, Site};
 use crate::product::support::{BUNDLE, key, node_id};
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::Bundle;
 use rumormill_api::inventory::{MachineCause, MachineState, MachineView};
 use rumormill_core::{CheckResult, Health};
 

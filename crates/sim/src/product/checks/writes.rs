@@ -2,9 +2,9 @@
 
 use crate::product::cluster::Cluster;
 use crate::product::support::CONFIG;
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
+use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_agent::request::WriteKey;
-use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
 use rumormill_core::store::{Key, Value};
 
 impl Cluster {

@@ -3,8 +3,7 @@
 use super::operations::Operator;
 use crate::product::cluster::Stop;
 use crate::product::support::{BUNDLE, key};
-use rumormill_agent::chunks::{ChunkHash, manifest_of, stored_chunks};
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::{Bundle, ChunkHash, manifest_of, stored_chunks};
 use rumormill_core::Duration;
 use std::collections::BTreeSet;
 

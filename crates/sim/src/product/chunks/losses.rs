@@ -2,9 +2,8 @@
 
 use crate::product::cluster::{Cluster, Stop};
 use crate::product::support::{BUNDLE, key, node_id};
-use rumormill_agent::chunks::{ChunkHash, manifest_of, missing_chunks};
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::reserved::Family;
+use rumormill_agent::fleet::{Bundle, ChunkHash, manifest_of, missing_chunks};
+use rumormill_agent::keys::reserved::Family;
 use rumormill_core::store::{RegisterWrite, Store};
 use rumormill_core::{State, Value};
 

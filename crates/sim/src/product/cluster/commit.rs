@@ -2,10 +2,9 @@
 
 use super::disk::{Disk, DiskFault};
 use super::host::Process;
-use rumormill_agent::UncommittedChanges;
-use rumormill_agent::commit::{COMMIT_INTERVAL, RETRY_INTERVAL, STALLED_AFTER};
-use rumormill_agent::history;
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::keys::write::to_engine_duration;
+use rumormill_agent::tasks::commit::{COMMIT_INTERVAL, RETRY_INTERVAL, STALLED_AFTER};
+use rumormill_agent::{UncommittedChanges, history};
 use rumormill_core::Instant;
 use rumormill_core::store::Saved;
 use std::mem;

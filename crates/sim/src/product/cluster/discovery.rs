@@ -2,8 +2,8 @@
 
 use super::host::Discovery;
 use super::state::Cluster;
-use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::keys::write::to_engine_duration;
+use rumormill_agent::tasks::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 use rumormill_core::Address;
 
 impl Cluster {

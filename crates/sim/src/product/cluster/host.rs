@@ -3,13 +3,12 @@
 use super::disk::Disk;
 use crate::machine::Machine;
 use crate::product::support::{address, node_id, shifted};
-use rumormill_agent::checks::{CheckTracker, Outcome};
-use rumormill_agent::commit::{BatchSelector, CommitProgress};
+use rumormill_agent::fleet::{LeafIdentity, MarkUpdate, RolloutStartMarks};
 use rumormill_agent::history::{FileRewrite, HistorySettings, RewriteResult};
-use rumormill_agent::leaf_hub::LeafIdentity;
-use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
-use rumormill_agent::seeds::SeedName;
+use rumormill_agent::services::network_checks::{CheckTracker, Outcome};
 use rumormill_agent::services::network_checks_max;
+use rumormill_agent::tasks::commit::{BatchSelector, CommitProgress};
+use rumormill_agent::tasks::seeds::SeedName;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
 use rumormill_core::config::SeedPolicy;
 use rumormill_core::engine::{AckId, SyncState};

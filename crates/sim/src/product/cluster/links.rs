@@ -5,7 +5,7 @@ use crate::network::{FrameMetadata, LinkEnd};
 use crate::product::site::Flaw;
 use crate::queue::{CloseCause, Scheduled};
 use bytes::Bytes;
-use rumormill_agent::identity::REFUSAL_REASON;
+use rumormill_agent::cluster::identity::REFUSAL_REASON;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Address, CloseCode, Codec, Input, LinkId};

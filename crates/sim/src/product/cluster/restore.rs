@@ -7,11 +7,11 @@ use rumormill_agent::backup::{
     Backup, BackupKey, ErrorEffect, Interrupted, KeyRefusal, RestoreOptions, RestoreReport, RestoreStep,
     RestoreTarget, StoredEntry, encode_store, restore,
 };
-use rumormill_agent::chunks::ChunkHash;
-use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey};
-use rumormill_agent::write::{
+use rumormill_agent::fleet::ChunkHash;
+use rumormill_agent::keys::write::{
     ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
 };
+use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey};
 use rumormill_api::leaves::LeafRecord;
 use rumormill_core::Duration;
 use rumormill_core::store::Value;

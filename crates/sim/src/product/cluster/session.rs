@@ -2,10 +2,10 @@
 //! again when one of them holds.
 
 use super::host::Process;
-use rumormill_agent::commit::{DISK_WAIT_MAX, wait_timed_out};
+use rumormill_agent::keys::write::to_engine_duration;
 use rumormill_agent::request::Session;
 use rumormill_agent::services::InstanceError;
-use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::tasks::commit::{DISK_WAIT_MAX, wait_timed_out};
 use rumormill_agent::{Agent, FlushError, Stopped};
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};

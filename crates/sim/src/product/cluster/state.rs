@@ -15,7 +15,7 @@ use crate::product::support::{address, key, node_id, shifted};
 use crate::product::truth::Truth;
 use crate::queue::EventQueue;
 use crate::scenario::{Act, Network};
-use rumormill_agent::seeds::report_unresolved;
+use rumormill_agent::tasks::seeds::report_unresolved;
 use rumormill_agent::{Agent, history};
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Generation, Instant, Store, Writer};

@@ -1,9 +1,8 @@
 //! The open connections between leaves and their hubs.
 
 use bytes::Bytes;
-use rumormill_agent::leaf_hub::protocol::SILENCE_MAX;
-use rumormill_agent::leaf_hub::{LeafIdentity, SessionId};
-use rumormill_agent::leaf_uplink::ConnectionId;
+use rumormill_agent::fleet::leaf_protocol::SILENCE_MAX;
+use rumormill_agent::fleet::{ConnectionId, LeafIdentity, SessionId};
 use rumormill_core::Instant;
 use std::collections::{BTreeMap, VecDeque};
 

@@ -6,9 +6,8 @@ use super::uplink_table::{HubEnd, LeafEnd, Segment, Uplink};
 use crate::product::site::Flaw;
 use crate::product::support::SECRET;
 use crate::queue::Scheduled;
-use rumormill_agent::leaf_hub::HubOutput;
-use rumormill_agent::leaf_hub::protocol::SILENCE_MAX;
-use rumormill_agent::leaf_uplink::{ConnectionId, UplinkInput, UplinkOutput};
+use rumormill_agent::fleet::leaf_protocol::SILENCE_MAX;
+use rumormill_agent::fleet::{ConnectionId, HubOutput, UplinkInput, UplinkOutput};
 use rumormill_core::{Duration, Instant};
 use std::collections::VecDeque;
 

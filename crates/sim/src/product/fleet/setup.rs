@@ -3,7 +3,7 @@
 use crate::product::cluster::{Cluster, Options};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, SITE, key, node_id};
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 use rumormill_agent::request::{Deploy, GrantLeaf};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::LeafGrant;

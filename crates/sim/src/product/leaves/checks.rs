@@ -4,7 +4,7 @@ use super::operations::Operator;
 use crate::product::cluster::{Cluster, Stop};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, key, node_id};
-use rumormill_agent::leaf_hub::LeafRefusal;
+use rumormill_agent::fleet::LeafRefusal;
 use rumormill_agent::request::RemoveLeaf;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::LeafView;

@@ -5,7 +5,7 @@ use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::operator::Outcome;
 use crate::product::support::node_id;
 use crate::swarm::picker::Picker;
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 use rumormill_core::Duration;
 
 const ACTIONS: usize = 70;

@@ -4,7 +4,7 @@ use super::state::{Operator, Withdrawal};
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, SITE, key, node_id};
 use crate::product::truth::{NodeTruth, Write};
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::Bundle;
 use rumormill_agent::request::{Deploy, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView};

@@ -5,7 +5,7 @@ use super::run::Run;
 use crate::product::cluster::{Disk, DiskFault, Stop};
 use crate::product::support::{key, text};
 use rumormill_agent::backup::Backup;
-use rumormill_agent::write::ValidatedChange;
+use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_core::Duration;
 use std::sync::mpsc::Receiver;
 

@@ -5,7 +5,7 @@ use super::run::{COUNTER, Contents, Run, contents_of};
 use crate::product::cluster::{Disk, Stop};
 use crate::product::support::{key, text};
 use rumormill_agent::backup::Backup;
-use rumormill_agent::write::ValidatedChange;
+use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeSet;
 

@@ -5,7 +5,7 @@ use crate::product::operator::{Counts, Outcome};
 use crate::product::support::{key, text};
 use crate::swarm::picker::Picker;
 use rumormill_agent::backup::Backup;
-use rumormill_agent::write::ValidatedChange;
+use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_core::Duration;
 use std::collections::BTreeMap;
 

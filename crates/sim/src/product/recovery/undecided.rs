@@ -5,7 +5,7 @@ use crate::product::cluster::{RestoreRun, Stop, parse_backup};
 use crate::product::support::{key, node_id};
 use rumormill_agent::NotComplete;
 use rumormill_agent::backup::Backup;
-use rumormill_agent::leaf_hub::LeafIdentity;
+use rumormill_agent::fleet::LeafIdentity;
 use rumormill_agent::request::{DismissHold, GrantLeaf, RemoveLeaf};
 use rumormill_api::leaves::LeafGrant;
 use rumormill_core::Duration;

@@ -4,10 +4,10 @@ use crate::product::cluster::Cluster;
 use crate::product::directory::Directory;
 use crate::product::support::{SITE, key, node_id, text};
 use crate::swarm::picker::Picker;
-use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf, UploadChunks, WriteKey};
-use rumormill_agent::write::{
+use rumormill_agent::keys::write::{
     ChangeError, Condition, TTL_MAX, ValidatedChange, to_engine_duration, to_store_value,
 };
+use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf, UploadChunks, WriteKey};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::LeafGrant;
 use rumormill_core::Duration;

@@ -2,8 +2,8 @@
 
 use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::support::{dry_run, key, node_id, text};
+use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_agent::request::RollBackPrefix;
-use rumormill_agent::write::ValidatedChange;
 use rumormill_core::{Duration, Status};
 
 #[test]

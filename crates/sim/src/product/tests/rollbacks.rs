@@ -3,7 +3,7 @@
 use crate::product::cluster::{Cluster, Options, Stop};
 use crate::product::support::{dry_run, key, text};
 use rumormill_agent::history::HistoryError;
-use rumormill_agent::write::ValidatedChange;
+use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_api::history::RollbackView;
 use rumormill_core::Duration;
 

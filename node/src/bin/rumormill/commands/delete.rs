@@ -10,7 +10,7 @@ use crate::support::terminal::{Progress, confirm};
 use anyhow::bail;
 use futures_util::{StreamExt, stream};
 use hyper::StatusCode;
-use rumormill_agent::reserved::is_reserved;
+use rumormill_agent::keys::reserved::is_reserved;
 use rumormill_api::DeleteView;
 use rumormill_node::client::{Client, ClientError, key_path};
 use serde::Deserialize;

@@ -2,7 +2,7 @@
 
 use crate::args::{ClientCommand, Command, LeafCommand, TargetNode};
 use crate::support::connect::client;
-use rumormill_agent::prefix::{Prefix, wildcard_hint};
+use rumormill_agent::keys::prefix::{Prefix, wildcard_hint};
 use rumormill_api::KeyList;
 use rumormill_node::client::query_value;
 use serde::de::IgnoredAny;

@@ -1,7 +1,7 @@
 //! Receives the dashboard's actions, and performs them on nodes in this process.
 
 use super::cluster::DemoCluster;
-use rumormill_agent::demo::{DemoError, Director, Machines, STEP_INTERVAL};
+use rumormill_agent::observe::demo::{DemoError, Director, Machines, STEP_INTERVAL};
 use rumormill_agent::request::Session;
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{DemoStatus, larger_side};

@@ -1,6 +1,6 @@
 //! Reads the bundle that a key holds.
 
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::Bundle;
 use rumormill_api::exact::EntryView;
 use rumormill_node::client::{Client, ClientError, key_path};
 

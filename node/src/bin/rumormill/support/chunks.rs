@@ -4,7 +4,7 @@ use super::connect::Method;
 use super::terminal::Progress;
 use data_encoding::BASE64;
 use futures_util::{Stream, StreamExt, stream};
-use rumormill_agent::chunks::{Chunk, ChunkHash};
+use rumormill_agent::fleet::{Chunk, ChunkHash};
 use rumormill_api::chunks::{ChunkUpload, MissingChunks};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_node::archive::{Archive, ArchiveError, Chunks, hash_chunk};

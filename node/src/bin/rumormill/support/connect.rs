@@ -6,7 +6,7 @@ use super::output::print;
 use crate::args::TargetNode;
 use anyhow::{Context, anyhow, bail, ensure};
 use hyper::Uri;
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::Bundle;
 use rumormill_api::KeyList;
 use rumormill_api::exact::Json;
 use rumormill_api::{Protection, StatusView};

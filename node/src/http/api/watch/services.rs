@@ -16,7 +16,7 @@ use axum::Extension;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
-use rumormill_agent::convert;
+use rumormill_agent::keys::convert;
 use rumormill_api::{Catalog, InstanceView, Role};
 use std::convert::Infallible;
 use std::sync::Arc;

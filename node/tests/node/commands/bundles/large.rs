@@ -2,7 +2,7 @@ use super::{APPLY, SERVICE, SYNC, deploy, machine, start_sync, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::until;
 use data_encoding::BASE64;
-use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::fleet::ChunkHash;
 use rumormill_core::rng::Rng;
 use rumormill_node::archive::hash_chunk;
 use rumormill_testkit::testing::terminate;

@@ -1,7 +1,7 @@
 use super::{APPLY, SERVICE, SYNC, machine, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::until;
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::fleet::Bundle;
 use rumormill_testkit::http;
 use serde_json::{Value, json};
 

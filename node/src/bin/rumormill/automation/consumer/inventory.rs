@@ -1,7 +1,7 @@
 //! The parts of reporting that `sync` and `render --staged` share.
 
 use hyper::Method;
-use rumormill_agent::deploy::PATH_BYTES_MAX;
+use rumormill_agent::fleet::PATH_BYTES_MAX;
 use rumormill_api::reports::{ReportBody, ReportResponse};
 use rumormill_node::client::{Client, ClientError};
 use std::path::{self, Path};

@@ -7,7 +7,7 @@ use super::shared::Shared;
 use crate::args::TargetNode;
 use crate::support::connect::explain_client_error;
 use crate::support::runner::Supervisor;
-use rumormill_agent::rollouts::{consumer_body, parse_offer};
+use rumormill_agent::fleet::{consumer_body, parse_offer};
 use rumormill_api::exact::EntryView;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView, StagedValue};
 use rumormill_core::Kind;

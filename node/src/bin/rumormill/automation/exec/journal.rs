@@ -7,8 +7,8 @@
 use crate::support::exit::ExitError;
 use crate::support::locked_file::LockedFile;
 use anyhow::{Context, ensure};
-use rumormill_agent::deploy::Bundle;
-use rumormill_agent::reserved::{is_reserved, is_watched};
+use rumormill_agent::fleet::Bundle;
+use rumormill_agent::keys::reserved::{is_reserved, is_watched};
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
 use rumormill_core::store::{JsonForm, to_compact_json};

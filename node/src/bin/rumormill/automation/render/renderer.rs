@@ -9,7 +9,7 @@ use crate::automation::consumer::RolloutConsumer;
 use crate::os::signals::Hangups;
 use crate::support::runner::sleep_until_some;
 use anyhow::ensure;
-use rumormill_agent::deploy::KEYS_MAX;
+use rumormill_agent::fleet::KEYS_MAX;
 use rumormill_rollout::consumer::{GRACE, Step};
 use std::collections::BTreeMap;
 use std::fs;

@@ -4,7 +4,7 @@ use crate::args::RenderArgs;
 use crate::automation::consumer::inventory::{INSPECTION_INTERVAL, reported_path, send_report};
 use crate::support::connect::client;
 use hyper::StatusCode;
-use rumormill_agent::installer::DataGaps;
+use rumormill_agent::fleet::DataGaps;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{InstalledKey, ReportBody};
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use super::releases::Releases;
 use crate::args::SyncArgs;
 use crate::support::process::{Program, substitute_path_placeholder};
-use rumormill_agent::installer::Release;
+use rumormill_agent::fleet::Release;
 
 /// Returns the command of `--check`.
 pub(super) fn check_command(release: &Release, releases: &Releases, args: &SyncArgs) -> Option<Program> {

@@ -19,7 +19,7 @@ use super::consumer::inventory::reported_path;
 use crate::args::SyncArgs;
 use crate::support::exit::ExitError;
 use releases::Releases;
-use rumormill_agent::installer::{Installer, InstallerConfig};
+use rumormill_agent::fleet::{Installer, InstallerConfig};
 use rumormill_core::Instant;
 use shared::SharedState;
 use std::sync::Arc;

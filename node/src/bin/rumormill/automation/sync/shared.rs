@@ -4,7 +4,7 @@ use crate::automation::consumer::inventory::send_report;
 use crate::automation::consumer::{Consumer, Shared};
 use crate::support::connect::explain_deploy_error;
 use crate::support::runner::Supervisor;
-use rumormill_agent::installer::{Installer, Step};
+use rumormill_agent::fleet::{Installer, Step};
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::Instant;
 use rumormill_node::client::{Client, ClientError};

@@ -3,7 +3,7 @@
 use super::releases::Releases;
 use super::shared::SharedState;
 use crate::automation::consumer::inventory::INSPECTION_INTERVAL;
-use rumormill_agent::rollouts::OLD_FILES_ADVICE;
+use rumormill_agent::fleet::OLD_FILES_ADVICE;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;

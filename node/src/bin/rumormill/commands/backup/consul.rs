@@ -5,7 +5,7 @@
 use crate::support::connect::count_with_noun;
 use crate::support::input::decode_base64;
 use rumormill_agent::backup::{BackupLine, describe_json_error};
-use rumormill_agent::write::parse_client_key;
+use rumormill_agent::keys::write::parse_client_key;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::Value;

@@ -12,9 +12,9 @@ use rumormill_agent::backup::{
     Backup, BackupKey, ErrorEffect, Interrupted, RestoreOptions, RestoreReport, RestoreStep, RestoreTarget,
     StoredEntry, restore,
 };
-use rumormill_agent::chunks::ChunkHash;
-use rumormill_agent::reserved::is_reserved;
-use rumormill_agent::write::Condition;
+use rumormill_agent::fleet::ChunkHash;
+use rumormill_agent::keys::reserved::is_reserved;
+use rumormill_agent::keys::write::Condition;
 use rumormill_api::KeyList;
 use rumormill_api::exact::{Json, SetBody, SetChange};
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};

@@ -11,7 +11,7 @@ use crate::automation::render::template::check_syntax;
 use crate::os::files::mode_of;
 use crate::support::exit::ExitError;
 use anyhow::{anyhow, ensure};
-use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::fleet::ChunkHash;
 use rumormill_node::archive::{ArchiveError, Chunks, Contents, Entry, Files, TEMPLATE_SUFFIX};
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -5,7 +5,7 @@ use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
 use crate::support::bundles::fetch_bundle;
 use crate::support::output::replace_control_characters;
-use rumormill_agent::deploy::transfer_limit;
+use rumormill_agent::fleet::transfer_limit;
 use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError};

@@ -5,7 +5,7 @@ use crate::demo::actions;
 use crate::demo::cluster::{DemoCluster, client};
 use anyhow::Context;
 use futures_util::future::join_all;
-use rumormill_agent::demo::{DemoError, Director, Machines};
+use rumormill_agent::observe::demo::{DemoError, Director, Machines};
 use rumormill_agent::request::Session;
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};

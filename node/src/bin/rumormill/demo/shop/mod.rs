@@ -11,7 +11,7 @@ use crate::args::DemoArgs;
 use crate::os::signals;
 use crate::support::exit::ExitError;
 use fleet::Fleet;
-use rumormill_agent::demo::Director;
+use rumormill_agent::observe::demo::Director;
 use rumormill_api::demo::DemoKind;
 use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_node::http::DemoRequest;
