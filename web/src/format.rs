@@ -1,6 +1,7 @@
 //! Human-readable formatting of numbers, durations and times of day.
 
 pub use rumormill_api::causes::untimed;
+pub use rumormill_api::duration::rounded as age;
 use rumormill_core::Instant;
 use std::{cell::Cell, cmp::Ordering};
 
@@ -51,24 +52,6 @@ pub fn nodes(count: u32) -> String {
 
 pub fn hops(count: u32) -> String {
     counted(count as usize, "hop", "hops")
-}
-
-/// Formats a duration given in milliseconds: `0.4 s`, `12 s`, `2 min 33 s`, `14 min`, `2 h 5 min`.
-pub fn age(ms: u64) -> String {
-    match ms {
-        0..=9_949 => format!("{:.1} s", ms as f64 / 1_000.0),
-        9_950..=59_499 => format!("{} s", (ms + 500) / 1_000),
-        59_500..=599_499 => format!("{} min {} s", (ms + 500) / 60_000, (ms + 500) / 1_000 % 60),
-        599_500..=3_569_999 => format!("{} min", (ms + 30_000) / 60_000),
-        3_570_000..=172_799_999 => {
-            let minutes = (ms + 30_000) / 60_000;
-            format!("{} h {} min", minutes / 60, minutes % 60)
-        }
-        _ => {
-            let hours = ms.saturating_add(1_800_000) / 3_600_000;
-            format!("{} days {} h", hours / 24, hours % 24)
-        }
-    }
 }
 
 /// Formats a duration like [`age`], but rounds down and adds the prefix "at least".
@@ -210,25 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_are_rounded() {
-        let cases = [
-            (0, "0.0 s"),
-            (430, "0.4 s"),
-            (9_949, "9.9 s"),
-            (9_950, "10 s"),
-            (59_499, "59 s"),
-            (59_500, "1 min 0 s"),
-            (153_000, "2 min 33 s"),
-            (599_500, "10 min"),
-            (3_569_999, "59 min"),
-            (3_570_000, "1 h 0 min"),
-            (7_500_000, "2 h 5 min"),
-            (172_800_000, "2 days 0 h"),
-            (259_190_000, "3 days 0 h"),
-        ];
-        for (ms, expected) in cases {
-            assert_eq!(age(ms), expected, "{ms} ms");
-        }
+    fn lower_bounds_are_rounded_down() {
         assert_eq!([9_999, 3_599_999].map(at_least), ["at least 9.9 s", "at least 59 min"]);
     }
 

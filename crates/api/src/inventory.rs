@@ -206,9 +206,7 @@ impl MachineView {
 
     /// Returns `true` if the machine is online, and its service fails outside maintenance.
     pub fn has_failing_service(&self) -> bool {
-        // A node before 0.6.0 shows the health only through the confirmation.
-        let lacks_confirmation = self.state == MachineState::Current && !self.is_confirmed;
-        self.is_online && self.health.map_or(lacks_confirmation, MachineHealth::is_failing)
+        self.is_online && self.health.is_some_and(MachineHealth::is_failing)
     }
 
     /// Returns the number of machines for which these entries stand.

@@ -379,7 +379,6 @@ mod tests {
         for (state, health, is_online, condition, failure_count) in [
             (MachineState::Current, Some(MachineHealth::Down), true, Condition::Failing, 1),
             (MachineState::Pending, Some(MachineHealth::Unknown), true, Condition::Failing, 1),
-            (MachineState::Current, None, true, Condition::Failing, 1),
             (MachineState::Current, Some(MachineHealth::Degraded), true, Condition::Warning, 1),
             (MachineState::Current, Some(MachineHealth::Down), false, Condition::Absent, 0),
             (MachineState::Current, Some(MachineHealth::Maintenance), true, Condition::Maintenance, 0),

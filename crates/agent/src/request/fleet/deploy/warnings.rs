@@ -2,6 +2,7 @@
 
 use crate::agent::Agent;
 use crate::fleet::Bundle;
+use rumormill_api::duration;
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, NodeId};
 
@@ -18,11 +19,11 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
             differences.push(format!("the field `{field}` ({old}, not {new})"));
         }
     };
-    compare("soak_ms", |bundle| format_time(bundle.fields.soak_ms));
-    compare("warm_up_ms", |bundle| format_time(bundle.fields.warm_up_ms));
+    compare("soak_ms", |bundle| duration::exact(bundle.fields.soak_ms));
+    compare("warm_up_ms", |bundle| duration::exact(bundle.fields.warm_up_ms));
     // Two default spreads differ only because other options do.
     if !deployed.has_default_spread() || !requested.has_default_spread() {
-        compare("spread_ms", |bundle| format_time(bundle.fields.spread_ms));
+        compare("spread_ms", |bundle| duration::exact(bundle.fields.spread_ms));
     }
     compare("unchecked", |bundle| format_switch(bundle.fields.unchecked));
     compare("try_keys", |bundle| format_switch(bundle.options.try_keys));
@@ -55,10 +56,6 @@ pub(super) fn format_nodes(nodes: &[NodeId]) -> String {
         names.push(format!("and {} more", nodes.len() - NODES_SHOWN_MAX));
     }
     names.join(", ")
-}
-
-fn format_time(ms: u64) -> String {
-    if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
 }
 
 fn format_switch(is_on: bool) -> String {
