@@ -3,6 +3,16 @@
 //! The gossip system does not depend on these features, which coordinate through reserved keys. Other modules use only the items
 //! that this file exports. Code that needs the [`Agent`](crate::Agent) is in `agent/fleet` and `request/fleet`, and the formats
 //! that backups read are in `keys/fleet`.
+//!
+//! - **Rollouts** (`rollouts`, and the package `rumormill-rollout`). Consumers are separate processes that poll their node. The
+//!   binary and the simulator drive the same consumer state machine.
+//! - **Deployments** (`deploy`, `installer`, `chunks`). A bundle is stored in one register, which lists the chunks of a large one.
+//!   On each machine, `sync` runs the installer's trial, and the node supplies the results of health checks and connection tests.
+//!   The canaries also participate in a rollout, which commits the bundle once their trials have passed. Each machine's report is
+//!   a register, so every node can decide whether the deployment is halted, and which machines it admits (`deploy/roles.rs`,
+//!   `places.rs` and `admission.rs`, in that order). `agent/fleet/revisions` derives the target of a rollback from the history.
+//! - **Leaves** (`leaf_hub`, `leaf_uplink`). A leaf's engine has no peers. The leaf copies its registers from a hub, which also
+//!   stores the leaf's reports for it.
 
 mod chunks;
 mod rollouts;
