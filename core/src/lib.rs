@@ -139,6 +139,8 @@
 //! The crate is layered. Each module owns its state and depends only on modules that precede it in this list:
 //! the basic types ([`time`], [`id`], [`config`], …), [`state`], [`store`], [`membership`], [`broadcast`],
 //! [`wire`], [`transport`], a private module for anti-entropy, and [`engine`], which connects them.
+//!
+//! Items that this documentation omits exist for the other Rumormill packages, and can change in any version.
 
 #![no_std]
 #![forbid(unsafe_code)]

@@ -16,10 +16,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Something that the engine did or observed.
-///
-/// The enum is exhaustive, so that code which displays events can handle every variant. Newer events are
-/// variants of [`Notice`](crate::engine::Notice).
+/// Something that the engine did or observed. Traces store these events.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Event {
@@ -135,6 +133,7 @@ pub enum Event {
 }
 
 /// An event in a cluster's trace.
+#[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TraceEvent {

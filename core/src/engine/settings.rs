@@ -26,8 +26,6 @@ impl<S: State> Engine<S> {
 
     /// Like [`join`](Self::join), for an operator's request. The node has not belonged to that seed's cluster, so it lacks no data
     /// if the seed does not respond.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn join_on_request(&mut self, address: Address, now: Instant) {
         let is_new = !self.seeds.contains(&address);
@@ -58,8 +56,6 @@ impl<S: State> Engine<S> {
 
     /// Returns the addresses through which this node would reconnect: its seeds, and the active members if it is
     /// outbound-only or has no seed other than itself.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn reconnect_addresses(&self) -> Vec<Address> {
         let mut addresses: Vec<Address> = self.seeds.other_addresses().cloned().collect();
@@ -80,8 +76,6 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the seeds other than this node, without the contacts that an earlier generation has saved.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn configured_seeds(&self) -> Vec<Address> {
         let addresses = self.seeds.configured_addresses();

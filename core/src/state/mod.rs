@@ -340,8 +340,6 @@ pub trait State: Sized {
     }
 
     /// Like [`delta_within`](Self::delta_within), but the result may have `grown_bytes` if its usual size is smaller.
-    ///
-    /// This method is not covered by the compatibility promise.
     #[doc(hidden)]
     fn grown_delta(
         &self,
@@ -459,8 +457,6 @@ pub trait State: Sized {
 
     /// Returns `true` if the state with the digest `theirs` has seen exactly the same writes. Unlike [`compare`](Self::compare),
     /// this must not report a conflict in order to repair damaged contents.
-    ///
-    /// This method is not covered by the compatibility promise.
     #[doc(hidden)]
     fn has_same_writes(&self, theirs: &Self::Digest) -> bool {
         self.compare(theirs) == Comparison::Equal

@@ -200,8 +200,6 @@ pub(super) mod read {
 pub const RESERVED_PREFIX: &str = "rumormill:";
 
 /// The prefix of the counts of rate limits. They change with most requests, so logs of changes, listings and watches omit them.
-///
-/// This constant is not covered by the compatibility promise.
 #[doc(hidden)]
 pub const RATE_PREFIX: &str = "rumormill:rate:";
 

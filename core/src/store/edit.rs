@@ -41,7 +41,7 @@ pub enum WriteError {
     SetFull(Key, u32),
 }
 
-/// The data that [`Store::append`] adds to a key. This type is internal, and is not covered by the compatibility promise.
+/// The data that [`Store::append`] adds to a key.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addition {
@@ -211,8 +211,6 @@ impl Store {
 
     /// Adds data as a concurrent write of another node could: beside the key's other kinds, and beyond the limit of a set. Repeating
     /// the call changes nothing, and the returned flag is then `false`.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn append(
         &mut self,

@@ -94,7 +94,7 @@ impl Store {
     /// Declares that the registers under `prefix` are written with `ttl`, and that they may expire late but not early.
     /// Such a register gets its full TTL again if the wall clock would expire it at startup or shorten its life.
     ///
-    /// Call it after [`load`](Self::load). It is not covered by the compatibility promise.
+    /// Call it after [`load`](Self::load).
     #[doc(hidden)]
     pub fn protect_from_early_expiry(&mut self, prefix: &'static str, ttl: Duration, now: Instant) {
         self.advance_time(now);

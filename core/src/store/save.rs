@@ -131,8 +131,6 @@ impl Store {
     }
 
     /// Returns the bytes that the node saves atomically with its data. They are not replicated.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn annotation(&self) -> &[u8] {
         &self.annotation
@@ -153,8 +151,6 @@ impl Store {
     }
 
     /// Like [`annotation`](Self::annotation), for the identity of the node's cluster.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn cluster_record(&self) -> &[u8] {
         &self.cluster_record

@@ -54,8 +54,6 @@ impl Value {
     }
 
     /// Like [`json`](Self::json), but keeps the order of fields.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn json_as_written(value: &serde_json::Value) -> Result<Self, InvalidValue> {
         if !is_within_depth(value, VALUE_DEPTH_MAX) {
@@ -88,8 +86,6 @@ impl Value {
     }
 
     /// Like [`raw`](Self::raw), but keeps the order of fields and the digits of integers.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn raw_as_written(value: &RawValue) -> Result<Self, InvalidValue> {
         let canonical = Self::raw(value)?;
@@ -101,8 +97,6 @@ impl Value {
     }
 
     /// Returns `true` if the values differ at most in the order of fields and in the spelling of integers.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn is_equivalent(&self, other: &Self) -> bool {
         let canonical = |value: &Self| to_compact_json(&value.to_raw(), JsonForm::Canonical);

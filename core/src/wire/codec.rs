@@ -62,8 +62,6 @@ pub(crate) fn encode_hello_with_fingerprint(hello: &Hello, fingerprint: u32) -> 
 }
 
 /// Returns the fingerprint that follows a binary handshake, or 0 if there is none. See [`Hello::compares_identities`].
-///
-/// This function is internal, and is not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn decode_cluster_fingerprint(hello: &[u8]) -> u32 {
     record::decode_with_trailer::<Hello, u32>(hello).map_or(0, |(_, fingerprint)| fingerprint)

@@ -99,16 +99,12 @@ pub struct Hello {
 impl Hello {
     /// Returns the ID of the sender's epoch, which changes when a cluster is restored from a backup. Returns `None` if
     /// the sender does not compare epochs.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn epoch_id(&self) -> Option<u32> {
         (self.features & EPOCHS != 0).then_some((self.features >> 32) as u32)
     }
 
     /// Returns `true` if the sender refuses peers of other clusters. A fingerprint of its cluster then follows the handshake.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn compares_identities(&self) -> bool {
         self.features & IDENTITIES != 0

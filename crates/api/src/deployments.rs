@@ -97,7 +97,7 @@ pub struct DeployStart {
     pub plan: String,
     /// The rollout among the canaries, without its value.
     pub rollout: Option<RolloutView>,
-    /// Sentences about options that have no effect, about machines that run an older release, and about full stores.
+    /// Sentences about options that have no effect and about full stores.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// After a dry run with `upload`, the size of the chunks that every member will receive, in bytes. Absent if they

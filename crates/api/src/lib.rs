@@ -2,6 +2,8 @@
 //!
 //! Server and clients use the same definitions, which keeps their formats consistent. This crate
 //! contains no transport code.
+//!
+//! Items that this documentation omits exist for the other Rumormill packages, and can change in any version.
 
 #![forbid(unsafe_code)]
 

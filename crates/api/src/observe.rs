@@ -68,6 +68,9 @@ pub enum ServerMessage<V = Value> {
     },
     /// A batch of trace records.
     Trace {
+        /// The node's new facts. A message with facts has no records.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        facts: Option<FactList>,
         /// The records, oldest first. Records of unknown kinds are skipped when deserializing.
         #[serde(deserialize_with = "known_records")]
         records: Vec<TraceRecord>,
@@ -311,7 +314,7 @@ pub struct PastView {
     pub ahead_us: Option<i64>,
     /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,
-    /// The member's facts. Absent if it has none to report.
+    /// The member's facts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facts: Option<FactList>,
 }

@@ -92,8 +92,8 @@ impl QuerySource for QueriedMember {
         Ok(self.node.call(|node, _| node.trace.records())?)
     }
 
-    async fn replication_facts(&self, filter: FactFilter) -> Result<Option<FactList>, QueryError> {
-        Ok(self.node.call_agent(|agent, _| Some(filter.select(agent.engine().state())))?)
+    async fn replication_facts(&self, filter: FactFilter) -> Result<FactList, QueryError> {
+        Ok(self.node.call_agent(|agent, _| filter.select(agent.engine().state()))?)
     }
 
     async fn entries(&self, key: &Key) -> Result<Vec<Entry>, QueryError> {

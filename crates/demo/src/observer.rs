@@ -2,7 +2,7 @@
 
 use crate::text::encode;
 use rumormill_agent::keys::convert;
-use rumormill_agent::observe::{FactMessage, facts_after};
+use rumormill_agent::observe::facts_after;
 use rumormill_api::exact::ServerMessage;
 use rumormill_api::{Gone, StatusView};
 use rumormill_core::ordered::Set;
@@ -53,11 +53,16 @@ impl Observer {
         let members = convert::members(engine, now);
         let update =
             ServerMessage::Update { at_us: status.at_us, status: Box::new(status), members, entries, gone };
-        let mut frames = vec![encode(&update), encode(&ServerMessage::Trace { records, dropped: 0 })];
+        let mut frames =
+            vec![encode(&update), encode(&ServerMessage::Trace { facts: None, records, dropped: 0 })];
         let facts = facts_after(engine.state(), self.sent_fact_count);
         self.sent_fact_count = engine.state().fact_count();
         if !facts.records.is_empty() {
-            frames.push(encode(&FactMessage::new(facts)));
+            frames.push(encode(&ServerMessage::Trace {
+                facts: Some(facts),
+                records: Vec::new(),
+                dropped: 0,
+            }));
         }
         frames
     }

@@ -22,6 +22,8 @@
 //!
 //! To stay deterministic, this crate never reads a clock, starts a thread or iterates over a hash map. The
 //! course of a run never depends on floating-point arithmetic or on the width of `usize`.
+//!
+//! Items that this documentation omits exist for the other Rumormill packages, and can change in any version.
 
 #![forbid(unsafe_code)]
 

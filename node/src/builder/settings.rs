@@ -287,7 +287,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes the node a hub for leaves. This method is internal, and not covered by the compatibility promise.
+    /// Makes the node a hub for leaves.
     #[doc(hidden)]
     #[must_use]
     pub fn fleet_keys(mut self, keys: Keys) -> Self {
@@ -295,7 +295,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes the node a leaf. This method is internal, and not covered by the compatibility promise.
+    /// Makes the node a leaf.
     #[doc(hidden)]
     #[must_use]
     pub fn leaf(mut self, file: LeafFile) -> Self {
@@ -360,8 +360,6 @@ impl NodeBuilder {
     }
 
     /// Sets whether a node without a [name](Self::name) is named after its host even if its data directory has another name.
-    ///
-    /// This method is internal, and not covered by the compatibility promise.
     #[doc(hidden)]
     #[must_use]
     pub fn ignore_stored_name(mut self, ignores: bool) -> Self {
@@ -486,7 +484,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Adds the routes that control a demo. This method is internal, and can change in any version.
+    /// Adds the routes that control a demo.
     #[must_use]
     #[doc(hidden)]
     pub fn demo_controls(mut self, controls: DemoControls) -> Self {
@@ -496,7 +494,7 @@ impl NodeBuilder {
     }
 
     /// Makes the node refuse other clusters even while it is empty. A demo uses the default port, which the peers of a stopped
-    /// node may still dial. This method is internal, and can change in any version.
+    /// node may still dial.
     #[must_use]
     #[doc(hidden)]
     pub fn found_cluster(mut self, founds_cluster: bool) -> Self {

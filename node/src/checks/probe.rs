@@ -46,7 +46,6 @@ enum ProbeError {
     Connect { address: String, cause: io::Error },
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The released methods of `HttpTarget` return their errors as strings.
     #[error("{0}")]
     InvalidTarget(String),
     #[cfg(feature = "grpc")]

@@ -14,7 +14,6 @@ use tokio_rustls::client::TlsStream;
 pub(super) enum TlsError {
     #[error("the system has no CA certificates; {}", untrusted_certificate_hint(*.is_declared))]
     NoRoots { is_declared: bool },
-    /// The released [`HttpTarget::tls_name`] returns its error as a string.
     #[error("{0}")]
     InvalidName(String),
     #[error("{}", explain_handshake_error(.cause, *.is_declared))]

@@ -191,14 +191,14 @@ impl Client {
         Self { idle_connections: Some(ConnectionPool::default()), ..self }
     }
 
-    /// Sets whether a node that lacks data responds from the data that it has. This method is internal, and can change in any version.
+    /// Sets whether a node that lacks data responds from the data that it has.
     #[doc(hidden)]
     #[must_use]
     pub fn accepting_partial_data(self, accepts_partial_data: bool) -> Self {
         Self { accepts_partial_data, ..self }
     }
 
-    /// Returns a client that presents neither a key nor a token. This method is internal, and can change in any version.
+    /// Returns a client that presents neither a key nor a token.
     #[doc(hidden)]
     #[must_use]
     pub fn without_credentials(self) -> Self {

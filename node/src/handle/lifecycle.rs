@@ -52,8 +52,6 @@ impl NodeHandle {
     }
 
     /// Waits until the node has been unready for long and receives no data, and returns the reason.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub async fn wait_for_stalled_start(&self) -> Result<&'static str, Stopped> {
         let began_at = self.call_agent(|_, now| now).await?;
@@ -67,8 +65,6 @@ impl NodeHandle {
     }
 
     /// Waits until the checks of this node's instances have their first results, or until the node has stopped.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub async fn wait_for_first_checks(&self) {
         while self.call_agent(|agent, _| agent.has_unchecked_instance()).await == Ok(true) {

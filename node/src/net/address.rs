@@ -53,8 +53,6 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
 }
 
 /// Like [`join_address`], but accepts an `https://` URL if `allows_https` is set. Its address starts with `wss://`.
-///
-/// This function is internal, and not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn parse_address(text: &str, allows_https: bool) -> Result<Address, InvalidAddress> {
     let invalid = |why: &str| InvalidAddress { text: text.to_owned(), reason: why.to_owned() };
@@ -110,8 +108,6 @@ pub(crate) fn is_link_local(ip: IpAddr) -> bool {
 }
 
 /// Returns `true` if the host part of a URL is a loopback address or `localhost`.
-///
-/// This function is internal, and not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn is_loopback(host: &str) -> bool {
     let host = host.trim_matches(['[', ']']);

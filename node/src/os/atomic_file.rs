@@ -42,8 +42,6 @@ impl Draft {
     }
 
     /// Creates an empty file at `path`, which no other process may be using. The caller writes it, and syncs it to disk.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn create(path: PathBuf, mode: u32) -> io::Result<(Self, File)> {
         // A killed process may have left a stale file.

@@ -38,7 +38,7 @@ const DEPLOYMENT_LIMIT: Duration = Duration::from_secs(600);
 /// The number of trials of the present bundle.
 static TRIAL_COUNT: AtomicUsize = AtomicUsize::new(0);
 
-/// The revision of a bundle selects its effect. Until its first trial has passed, the leaf ignores admissions, as one of 0.5.0 does.
+/// The revision of a bundle selects its effect. Until its first trial has passed, the leaf ignores admissions.
 struct Leaf {
     file: LeafFile,
     hub: usize,

@@ -559,8 +559,7 @@ async fn observer_receives_facts_in_trace_messages() {
     let message =
         observer.0.json_where(|message| message["trace"].get("facts").map(|_| message.clone())).await;
     assert_eq!(message["trace"]["facts"]["records"][0]["fact"]["changed"]["key"], "color");
-    let released: ServerMessage = serde_json::from_value(message).expect("0.1 observers can read it");
-    assert_eq!(released, ServerMessage::Trace { records: Vec::new(), dropped: 0 });
+    assert_eq!((&message["trace"]["records"], &message["trace"]["dropped"]), (&json!([]), &json!(0)));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use super::dial::connection::{Action, Connection, Input};
 use super::dial::failure::Probe;
 use super::dial::{credentials, parse_address, token};
 use super::model::overview_tab::recorded_incidents;
-use super::model::sources::queries::{Demand, Outgoing, Queries, WithFacts};
+use super::model::sources::queries::{Demand, Outgoing, Queries};
 use super::model::state::View;
 use super::simulated::SimulatedSocket;
 use crate::address::NodeAddress;
@@ -75,12 +75,6 @@ impl Transport {
 
 /// A shared handle to the known state of the cluster.
 pub(super) type Model = Rc<RefCell<View>>;
-
-/// A `trace` message that carries facts.
-#[derive(Deserialize)]
-struct FactMessage {
-    trace: WithFacts,
-}
 
 /// The connection to the node, and the data received through it.
 #[derive(Debug, Default)]
@@ -330,11 +324,6 @@ impl Session {
                 let before = self.cluster.replace(status.cluster.clone());
                 self.previous_cluster =
                     before.filter(|before| *before != status.cluster).or(self.previous_cluster.take());
-            }
-            ServerMessage::Trace { records, .. } if records.is_empty() => {
-                if let Ok(FactMessage { trace }) = serde_json::from_str(text) {
-                    self.model.borrow_mut().apply_facts(&trace.facts);
-                }
             }
             _ => {}
         }

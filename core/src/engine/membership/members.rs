@@ -29,8 +29,6 @@ pub enum ForgetError {
 
 impl<S: State> Engine<S> {
     /// Returns how long a member has been down or gone, or zero if it is active.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
         self.membership.inactive_for(id, now)

@@ -88,8 +88,6 @@ impl<S: State> Engine<S> {
     }
 
     /// Like [`request_acks`](Self::request_acks) for one node, which may also be outbound-only.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn request_ack_from_any_node(&mut self, now: Instant) -> AckId {
         self.begin_ack_wait(1, Acknowledgers::AllNodes, now)

@@ -37,24 +37,18 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if the node has a seed besides itself and has never synchronised, whatever its seed policy.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn awaits_cluster(&self) -> bool {
         !self.first_sync.has_synchronised && self.seeds_from_startup().next().is_some()
     }
 
     /// Sets whether the name of a seed has not been resolved, and so may have further addresses.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn set_has_unresolved_seed(&mut self, is_unresolved: bool) {
         self.seeds.has_unresolved_name = is_unresolved;
     }
 
     /// Returns `true` if the node has seeds other than itself, and has reached none of them.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn has_reached_no_seed(&self) -> bool {
         !self.seeds.are_all_self()
@@ -63,8 +57,6 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if the node has a seed other than itself.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn has_other_seed(&self) -> bool {
         self.seeds.other_addresses().any(|address| Some(address) != self.config.address.as_ref())
@@ -73,8 +65,6 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the node has synchronised with a peer since it started, or has no seed that could lead to one.
     ///
     /// Readiness cannot answer this, because a node that finds no peer becomes ready as the first of its cluster.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn has_met_cluster(&self) -> bool {
         self.catch_up.last_at.is_some() || !self.has_other_seed()
@@ -82,8 +72,6 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if the store may be empty only because the node has reached no seed. A node that is one of its
     /// own seeds may be the first of its cluster.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn may_lack_data_of_seeds(&self) -> bool {
         !self.first_sync.has_synchronised
@@ -211,8 +199,6 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns when anti-entropy last found or left the store with everything that a peer had.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn caught_up_at(&self) -> Option<Instant> {
         self.catch_up.last_at
@@ -254,8 +240,6 @@ impl<S: State> Engine<S> {
 
 impl Engine<Store> {
     /// Makes the next [`save`](Self::save) include whether the node has synchronised.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn update_sync_record(&mut self) {
         let record = if self.first_sync.has_synchronised {
@@ -268,16 +252,12 @@ impl Engine<Store> {
     }
 
     /// Declares that the store is its cluster's data, so that the node never waits for a seed.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn declare_synchronised(&mut self) {
         self.first_sync.has_synchronised = true;
     }
 
     /// Continues from the record that an earlier generation has saved. Call this before the first input.
-    ///
-    /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]
     pub fn resume_from_sync_record(&mut self) {
         if let Some(record) = self.state.sync_record() {

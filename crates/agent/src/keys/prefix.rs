@@ -41,8 +41,6 @@ impl Prefix {
 }
 
 /// Returns the hint for a prefix that matches no key, if it contains a `*`, which its author has probably meant as a wildcard.
-///
-/// This function is internal, and is not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn wildcard_hint(prefix: &str) -> Option<String> {
     let (start, _) = prefix.split_once('*')?;

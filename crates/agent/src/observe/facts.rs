@@ -4,7 +4,6 @@ use crate::keys::write::WRITER_RANDOM_BITS;
 use rumormill_api::{FactList, SeenView};
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, Writer};
-use serde::Serialize;
 
 /// Number of facts that the store retains. A write causes about two, and each takes about 100 bytes.
 pub const FACTS_MAX: usize = 4_096;
@@ -36,20 +35,6 @@ impl FactFilter {
                 .writer
                 .as_ref()
                 .is_none_or(|wanted| writes.is_some_and(|(writer, _)| writer.to_string() == *wanted))
-    }
-}
-
-/// Carries facts in a `trace` message without records, because released observers reject unknown messages but ignore
-/// unknown fields.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum FactMessage {
-    Trace { facts: FactList, records: [(); 0], dropped: u64 },
-}
-
-impl FactMessage {
-    pub fn new(facts: FactList) -> Self {
-        Self::Trace { facts, records: [], dropped: 0 }
     }
 }
 

@@ -14,7 +14,7 @@ pub mod demo;
 
 pub use catalog::{CatalogPart, CatalogSnapshot};
 pub use commands::validate_write;
-pub use facts::{FACTS_MAX, FactFilter, FactMessage, facts_after, seen_sequence};
+pub use facts::{FACTS_MAX, FactFilter, facts_after, seen_sequence};
 pub use minutes::MinuteStats;
 pub use queries::{evaluate, find_write_arrival, to_json, to_reply};
 pub use sample::take_sample;

@@ -82,7 +82,7 @@ pub async fn evaluate(
             view.records = records;
             view.ahead_us = ahead_us;
             view.within_us = within_us;
-            view.facts = facts;
+            view.facts = Some(facts);
             to_json(&view)
         }
         PeerQuery::Past => {
@@ -97,7 +97,7 @@ pub async fn evaluate(
             view.records = records;
             view.ahead_us = ahead_us;
             view.within_us = within_us;
-            view.facts = facts;
+            view.facts = Some(facts);
             to_json(&view)
         }
         PeerQuery::Arrival { key, after_us } => {
@@ -125,9 +125,7 @@ pub async fn find_write_arrival(
 ) -> Result<Json, QueryError> {
     let ArrivalRequest { at, writer, sequence, .. } = request;
     let filter = FactFilter { after_us: None, writer: Some(writer.to_string()), sequence: Some(*sequence) };
-    let Some(facts) = source.replication_facts(filter).await? else {
-        return Err(QueryError(format!("the version of {at} does not record applied writes")));
-    };
+    let facts = source.replication_facts(filter).await?;
     if facts.records.is_empty() && facts.evicted_us.is_some() && has_applied(source, request).await? {
         return Err(QueryError(format!("{at} has the write, but has discarded the record of its arrival")));
     }

@@ -63,7 +63,7 @@ async fn read_activity(
     let mut changes = Vec::new();
     if let Some(key) = key {
         let filter = FactFilter { after_us: Some(after.facts_us), ..FactFilter::default() };
-        let facts = source.replication_facts(filter).await?.unwrap_or_default().records;
+        let facts = source.replication_facts(filter).await?.records;
         if let Some(newest) = facts.last() {
             cursor.facts_us = newest.at.as_micros();
         }

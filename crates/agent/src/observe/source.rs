@@ -37,11 +37,11 @@ pub trait QuerySource: Sync {
         after_us: Option<u64>,
     ) -> impl Future<Output = Result<Vec<TraceRecord>, QueryError>> + Send;
 
-    /// Returns the matching facts, or `None` if the member's version does not record facts.
+    /// Returns the matching facts.
     fn replication_facts(
         &self,
         filter: FactFilter,
-    ) -> impl Future<Output = Result<Option<FactList>, QueryError>> + Send;
+    ) -> impl Future<Output = Result<FactList, QueryError>> + Send;
 
     fn entries(&self, key: &Key) -> impl Future<Output = Result<Vec<Entry>, QueryError>> + Send;
 

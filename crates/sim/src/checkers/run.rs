@@ -86,8 +86,6 @@ pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, Scenar
 }
 
 /// The result of [`check_and_trace`].
-///
-/// This type is internal, and is not covered by the compatibility promise.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct TracedRun {
@@ -98,8 +96,6 @@ pub struct TracedRun {
 
 /// Like [`check`], but also hashes the trace, and passes each record to `on_record`. After a violation, the run continues
 /// without checkers.
-///
-/// This function is internal, and is not covered by the compatibility promise.
 #[doc(hidden)]
 pub fn check_and_trace(
     scenario: &Scenario,

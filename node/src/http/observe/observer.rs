@@ -19,7 +19,6 @@ use crate::trust::while_valid;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_agent::keys::convert;
-use rumormill_agent::observe::FactMessage;
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::{Gone, MemberView, StatusView};
 use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
@@ -329,7 +328,7 @@ impl Observer {
         if records.is_empty() && dropped == 0 {
             return Ok(());
         }
-        self.send_message(&ServerMessage::Trace { records, dropped }).await
+        self.send_message(&ServerMessage::Trace { facts: None, records, dropped }).await
     }
 
     pub(super) async fn send_facts(&mut self) -> Result<(), CloseReason> {
@@ -338,7 +337,7 @@ impl Observer {
         if facts.records.is_empty() {
             return Ok(());
         }
-        self.send(encode(&FactMessage::new(facts))).await
+        self.send(encode(&ServerMessage::Trace { facts: Some(facts), records: Vec::new(), dropped: 0 })).await
     }
 
     pub(super) async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {

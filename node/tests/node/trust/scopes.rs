@@ -408,7 +408,7 @@ async fn observer_reads_and_writes_only_the_scope() {
     assert_eq!(entries_outside(&fixture.nodes[0]).await, before);
     all_equal(&fixture.nodes).await;
 
-    // The second node receives the queries with the cluster key and knows nothing of the scope, like a 0.1 node.
+    // The second node receives the queries with the cluster key and knows nothing of the scope.
     for at in ["n01", "n02"] {
         let mut query =
             async |query: Value| observer.execute(json!({ "query": { "at": at, "query": query } })).await;

@@ -3,7 +3,7 @@
 use super::labels::Severity;
 use super::overview_tab::summary::groups;
 use super::overview_tab::{recorded_incidents, timeline};
-use super::sources::queries::{Demand, Outgoing, WithFacts};
+use super::sources::queries::{Demand, Outgoing};
 use super::state::View;
 use rumormill_api::causes::Group;
 use rumormill_api::demo::{DOMAIN, PageMessage, ServerEvent, shop::bad_config};
@@ -80,13 +80,6 @@ impl Dashboard {
     }
 
     fn receive(&mut self, text: &str) {
-        #[derive(serde::Deserialize)]
-        struct FactMessage {
-            trace: WithFacts,
-        }
-        if let Ok(FactMessage { trace }) = serde_json::from_str(text) {
-            self.view.apply_facts(&trace.facts);
-        }
         self.view.apply(serde_json::from_str(text).unwrap(), self.now_ms);
     }
 

@@ -89,7 +89,10 @@ impl View {
                     self.entries.remove(&(key, kind));
                 }
             }
-            ServerMessage::Trace { records, dropped } => {
+            ServerMessage::Trace { facts, records, dropped } => {
+                if let Some(facts) = facts {
+                    self.apply_facts(&facts);
+                }
                 let mut messages = flashes(&records, now_ms);
                 messages.retain(|message| {
                     !self.is_drawn_as_hop(message) && !self.queries.gossip.is_traced(&message.from)

@@ -114,7 +114,7 @@ fn node_restart_leaves_a_rate_gap_and_abandons_pending_requests() {
 fn only_snapshots_and_updates_set_the_node_clock() {
     let mut view = live();
     assert_eq!(view.node_clock_us(1_700), 5_700_000);
-    view.apply(ServerMessage::Trace { records: vec![], dropped: 0 }, 1_700);
+    view.apply(ServerMessage::Trace { facts: None, records: vec![], dropped: 0 }, 1_700);
     assert_eq!(view.node_clock_us(1_900), 5_900_000);
     assert_eq!(view.age_ms(1_900), Some(200));
     view.apply(update(5_950_000, status("a", 1), vec![]), 1_900);
@@ -126,7 +126,7 @@ fn writes_that_the_connected_node_receives_are_not_animated_as_a_star() {
     for (kind, animated) in [(MessageKind::Delta, 0), (MessageKind::Summary, 1)] {
         let mut view = live();
         let event = Event::Received { from: id("b"), number: 1, kind, bytes: 9, news: true };
-        view.apply(ServerMessage::Trace { records: vec![record(0, event)], dropped: 0 }, 2_000);
+        view.apply(ServerMessage::Trace { facts: None, records: vec![record(0, event)], dropped: 0 }, 2_000);
         assert_eq!(view.flashes.len(), animated, "{kind:?}");
         assert_eq!(view.changed_ms, 1_000, "messages alone leave the view idle");
     }

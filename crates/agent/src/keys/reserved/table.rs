@@ -27,7 +27,7 @@ pub(crate) enum Readers {
 /// The treatment by listings and watches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Visibility {
-    /// Listings contain the keys, because released commands read them there. A watch reports them only if its own prefix is
+    /// Listings contain the keys, because commands read them there. A watch reports them only if its own prefix is
     /// reserved, because watches feed users' commands and templates.
     Listed,
     Hidden,

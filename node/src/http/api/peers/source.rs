@@ -154,13 +154,13 @@ impl QuerySource for QueriedMember<'_> {
         Ok(self.reader.redact(records)?)
     }
 
-    async fn replication_facts(&self, filter: FactFilter) -> Result<Option<FactList>, QueryError> {
+    async fn replication_facts(&self, filter: FactFilter) -> Result<FactList, QueryError> {
         let Some(peer) = &self.peer else {
-            return Ok(Some(trace::matching_facts(self.reader, filter).await?));
+            return Ok(trace::matching_facts(self.reader, filter).await?);
         };
         let path = format!("trace/facts?{}", to_query_string(&filter));
         let facts = peer.get(&path).await?;
-        Ok(Some(self.reader.redact(facts)?))
+        Ok(self.reader.redact(facts)?)
     }
 
     async fn entries(&self, key: &Key) -> Result<Vec<exact::EntryView>, QueryError> {

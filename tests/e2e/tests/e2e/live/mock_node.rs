@@ -182,7 +182,7 @@ async fn send_updates(
                 socket.feed(text(&update)).await?;
                 if behaviour.records > 0 {
                     let records = (0..behaviour.records).map(|number| record(at_us, number)).collect();
-                    socket.feed(text(&ServerMessage::Trace { records, dropped: behaviour.dropped })).await?;
+                    socket.feed(text(&ServerMessage::Trace { facts: None, records, dropped: behaviour.dropped })).await?;
                 }
                 socket.flush().await?;
                 updates_sent.fetch_add(1, Ordering::Relaxed);

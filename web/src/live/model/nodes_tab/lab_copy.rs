@@ -264,7 +264,7 @@ mod tests {
         );
         let trips = [(1_000_000, 800), (2_000_000, 4_000), (3_000_000, 1_000), (4_000_000, 9_000_000)];
         let records = trips.iter().flat_map(|(at, took)| round_trip(*at, *took)).collect();
-        view.apply(ServerMessage::Trace { records, dropped: 0 }, 2_000);
+        view.apply(ServerMessage::Trace { facts: None, records, dropped: 0 }, 2_000);
         let model = handoff(&view).expect("the view should have a snapshot");
         let scenario = model.setup.scenario().expect("the setup should be valid");
         assert_eq!(

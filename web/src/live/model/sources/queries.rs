@@ -14,8 +14,8 @@ use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
-    ArrivalRequest, CapacityView, DiskView, FactList, IncidentList, InstanceList, InstanceView, MemberView,
-    OutboundPeerView, PeerQuery, SeenView, StoreView, SyncView,
+    ArrivalRequest, CapacityView, DiskView, IncidentList, InstanceList, InstanceView, MemberView,
+    OutboundPeerView, PastView, PeerQuery, SeenView, StoreView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
@@ -380,8 +380,11 @@ impl Queries {
             Query::Config => self.config = parse(value).ok(),
             Query::ZoneTag => self.zone_tag = parse(value).ok().or(self.zone_tag.take()),
             Query::Events(_) => events.add_records(parse(value).unwrap_or_default()),
-            Query::Facts(_) => events
-                .add_facts(&parse::<WithFacts>(value).map(|reply| reply.facts.records).unwrap_or_default()),
+            Query::Facts(_) => {
+                if let Ok(PastView { facts: Some(facts), .. }) = parse(value) {
+                    events.add_facts(&facts.records);
+                }
+            }
             Query::Received(writer) => {
                 if let Ok(SeenView { writes }) = parse(value) {
                     self.lost_writes.on_received(&writer, writes, now_ms);
@@ -499,12 +502,6 @@ impl Queries {
 struct MembersReply {
     members: Vec<MemberView>,
     status: Option<Details>,
-}
-
-/// The facts in a `trace` message, or in the reply to [`PeerQuery::Recent`].
-#[derive(Debug, Deserialize)]
-pub struct WithFacts {
-    pub facts: FactList,
 }
 
 /// Deserialises a response as `T`, or passes on its error.

@@ -51,10 +51,7 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("members", members.join(", ")),
         ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
         ("capacity", capacity),
-        (
-            "sync",
-            status.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
-        ),
+        ("sync", status.sync.as_ref().map_or_else(|| "not reported".to_owned(), describe_sync)),
         ("repair", describe_repair(store)),
         ("disk", describe_disk(&status)),
         ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
@@ -132,7 +129,7 @@ fn describe_dns(DnsView { listen, left_out }: DnsView) -> String {
 
 fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
     let Some(CapacityView { level, used_percent, bytes_max, memory, memory_max, .. }) = capacity else {
-        return "not reported by this version".to_owned();
+        return "not reported".to_owned();
     };
     let memory_max =
         memory_max.map_or_else(|| "no limit".to_owned(), |max| format!("store_memory_max {max}"));
