@@ -17,7 +17,7 @@ pub const MACHINE_COUNT: usize = 5;
 pub const OUTBOUND_ONLY: usize = MACHINE_COUNT - 1;
 
 /// The number of machines on the larger side of a split.
-pub const LARGER_SIDE: usize = super::gossip::larger_side(MACHINE_COUNT);
+pub const LARGER_SIDE: usize = MACHINE_COUNT.div_ceil(2);
 
 /// The keys that the first machine of each side writes during a split.
 pub const SPLIT_KEYS: [&str; 2] = ["split/n1", "split/n4"];
@@ -107,4 +107,15 @@ pub fn split_writes(number: u32) -> [SplitWrite; 2] {
         SplitWrite { writer: 0, key: SPLIT_KEYS[0], value: format!("A{number}").into() },
         SplitWrite { writer: LARGER_SIDE, key: SPLIT_KEYS[1], value: format!("B{number}").into() },
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::demo::gossip::larger_side;
+
+    #[test]
+    fn shop_splits_as_every_demo_does() {
+        assert_eq!(LARGER_SIDE, larger_side(MACHINE_COUNT));
+    }
 }
