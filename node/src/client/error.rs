@@ -53,7 +53,7 @@ pub enum ClientError {
     },
     /// The node rejected the request with this problem description.
     #[error("{}", .0.detail)]
-    Refused(Problem),
+    Refused(Box<Problem>),
     /// A certificate, a proxy or the node's tunnel prevents the connection. The request was not sent.
     #[non_exhaustive]
     #[error("cannot connect to {url}: {why}")]

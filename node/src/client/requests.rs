@@ -467,7 +467,7 @@ impl Client {
             Err(error) => return error,
         };
         match serde_json::from_slice::<Problem>(&body) {
-            Ok(problem) if is_problem => ClientError::Refused(with_cluster_name(problem)),
+            Ok(problem) if is_problem => ClientError::Refused(Box::new(with_cluster_name(problem))),
             _ if self.server.is_https && status == StatusCode::NOT_FOUND => ClientError::Unreachable {
                 url: self.url.clone(),
                 why: "HTTP 404; check that the reverse proxy forwards /api and /readyz to a node".to_owned(),

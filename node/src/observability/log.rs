@@ -314,6 +314,7 @@ pub(crate) fn engine_event(node: &NodeId, event: &Event) {
         Event::Stopped => info!(%node, "left the cluster"),
         // Closed links are logged separately, with details from the transport.
         Event::Round { .. } | Event::LinkDown { .. } => {}
+        _ => debug!(%node, ?event, "engine event"),
     }
 }
 

@@ -18,7 +18,6 @@ use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_api::demo::ServerEvent;
 use rumormill_api::exact::{Command, Request, ServerMessage};
 use rumormill_core::NodeId;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, rc::Rc};
 use yew::{Callback, platform::spawn_local};
@@ -238,7 +237,7 @@ impl Session {
                 self.handle(Input::Malformed("a binary frame".to_owned()))
             }
             SessionEvent::Socket(SocketEvent::Text(text)) => match serde_json::from_str(&text) {
-                Ok(message) => self.on_message(message, &text),
+                Ok(message) => self.on_message(message),
                 Err(error) => self.handle(Input::Malformed(error.to_string())),
             },
         }
@@ -314,7 +313,7 @@ impl Session {
         }
     }
 
-    fn on_message(&mut self, message: ServerMessage, text: &str) {
+    fn on_message(&mut self, message: ServerMessage) {
         self.handle(Input::Received);
         match &message {
             ServerMessage::Token { token, at } => self.store_token(token, at.as_ref()),

@@ -207,6 +207,7 @@ pub fn topic(event: &TraceEvent) -> Topic {
         | TraceEvent::Resumed
         | TraceEvent::Slowed { .. }
         | TraceEvent::ClockSet { .. } => Topic::Fault,
+        _ => Topic::Fault,
     }
 }
 
@@ -259,6 +260,7 @@ pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line
         TraceEvent::Duplicated { to, kind, .. } => format!("{who} → {to}: {kind} arrived twice"),
         TraceEvent::CutOneWay(to) => format!("{who} → {to} blocked, one way"),
         TraceEvent::Mended(to) => format!("Path between {who} and {to} restored"),
+        _ => format!("{who}: unknown event"),
     };
     Line {
         number: 0,
@@ -338,6 +340,7 @@ fn node_event(who: &str, event: &Event, change: Option<ChangeCause>) -> String {
             format!("{who} received future timestamps from {from}: check the clocks")
         }
         Event::Stopped => format!("{who} left and stopped"),
+        _ => format!("{who}: unknown event"),
     }
 }
 

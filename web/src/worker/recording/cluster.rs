@@ -321,7 +321,7 @@ impl Cluster {
             TraceEvent::Healed => self.heal(),
             TraceEvent::Slowed { delay_us } => now.slow_us = delay_us.as_micros(),
             TraceEvent::ClockSet { ahead_us, .. } => now.ahead_us = *ahead_us,
-            TraceEvent::Wrote { .. } | TraceEvent::Skipped(_) | TraceEvent::Duplicated { .. } => {}
+            _ => {}
         }
     }
 
@@ -429,7 +429,7 @@ impl Cluster {
                 let is_failing = *health == Some(Health::Down) && **reason != *NOT_CHECKED;
                 self.set_instance_health(node, host, name.to_string(), is_failing);
             }
-            Event::NameTaken { .. } | Event::ClockAhead { .. } => {}
+            _ => {}
         }
     }
 

@@ -149,9 +149,7 @@ impl Row {
                 row(Nodes, Warning, "Clock skew", Some(from), "Received timestamps from the future")
             }
             Event::Stopped => row(Nodes, Info, "Node stopped", own, ""),
-            Event::Changed { .. } | Event::Round { .. } | Event::Sent { .. } | Event::Received { .. } => {
-                return None;
-            }
+            _ => return None,
         })
     }
 }

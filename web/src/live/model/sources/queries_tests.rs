@@ -3,6 +3,7 @@
 use super::*;
 use crate::live::fixtures::{change, id, member, own, snapshot, status};
 use crate::live::model::state::View;
+use rumormill_api::FactList;
 use rumormill_api::exact::ServerMessage;
 use rumormill_core::store::ChangeCause;
 use serde_json::json;
