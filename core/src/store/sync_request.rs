@@ -6,7 +6,7 @@
 //! receiver cannot work out why, the receiver responds with its own request, which lists the writers of that
 //! bucket.
 //!
-//! For peers that do not support brief requests, a request always lists the latest generation of every node,
+//! The engine sends only brief requests. A full one, from `State::digest`, always lists the latest generation of every node,
 //! and hashes only earlier generations.
 
 use super::Store;

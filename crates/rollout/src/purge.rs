@@ -36,7 +36,7 @@ pub fn purge(key: &Key, store: &Store, now: Instant) -> Vec<Write> {
     writes
 }
 
-/// Returns the earliest purge mark that covers a plan, even after a node of 0.3.0 has dropped its options.
+/// Returns the earliest purge mark that covers a plan, even if 0.3.0 stored it without its options.
 pub fn covering_purge_us(plan: &Plan) -> u64 {
     plan.options.known_purge_us.unwrap_or(0).saturating_add(1).max(plan.id.stamp.0)
 }

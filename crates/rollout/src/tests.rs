@@ -295,7 +295,7 @@ fn failed_value_without_output_remains_until_a_purge_or_the_end_of_the_retention
 
     let mut expired = failed.clone();
     expired.run(601);
-    // A node of 0.4.0 does not know the value, so its purge writes only the mark.
+    // A stored purge of 0.4.0 has only the mark.
     let mut marked = failed.clone();
     marked.set(PURGE_MARK);
     marked.run(1);

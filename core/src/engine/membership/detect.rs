@@ -30,7 +30,7 @@ impl<S: State> Engine<S> {
             now,
         ) {
             match step {
-                // The probe itself may have been lost, so send the same request again.
+                // The probe itself may have been lost, so send another.
                 DetectorAction::Ask(id) => {
                     let hashes =
                         if self.config.tuning.strategy.repairs() { Hashes::All } else { Hashes::MembersOnly };

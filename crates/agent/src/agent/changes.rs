@@ -45,6 +45,7 @@ impl Agent {
         now: Instant,
     ) -> Result<bool, ChangeError> {
         self.require_member()?;
+        // A bundle must not refer to chunks that the store lacks.
         if let ValidatedChange::Set(value, _) = &change {
             require_chunks(key, value, self.engine.state())?;
         }
