@@ -305,7 +305,7 @@ pub struct MemberEvent {
 
 /// An error response in the `application/problem+json` format (RFC 9457).
 #[non_exhaustive]
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Problem {
     /// URI reference that identifies the problem type.

@@ -10,7 +10,7 @@ pub const KEPT_MAX: usize = 256;
 
 /// The response of `GET incidents`: the latest incidents since the node started.
 #[non_exhaustive]
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IncidentList {
     /// The incidents, oldest first.
