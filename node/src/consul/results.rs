@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn outdated_or_incomplete_results_do_not_hide_the_combined_health() {
         let checks = [CheckResult::new("http", Health::Up, "")];
-        let view = json!({ "node": "a", "name": "web", "health": "down", "reason": "", "tags": {}, "checks": checks });
+        let view = json!({ "node": "a", "id": "web", "name": "web", "health": "down", "reason": "", "tags": {}, "checks": checks });
         let view = serde_json::from_value(view).expect("an instance");
         assert_eq!(
             instance_check_results(&view, &[CheckResult::new("ttl", Health::Down, "")])[0].health,

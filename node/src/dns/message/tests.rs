@@ -13,7 +13,7 @@ fn zone(services: &[[&str; 4]]) -> Zone {
             let url = format!("ws://10.0.0.{at}:7700/gossip");
             let member = json!({ "id": id, "status": status, "generation": 1, "incarnation": 1, "tags": {},
             "address": url, "is_self": false, "linked": false });
-            let service = json!({ "node": id, "name": name, "health": health, "reason": "",
+            let service = json!({ "node": id, "id": name, "name": name, "health": health, "reason": "",
             "address": address, "port": 80, "tags": {} });
             (member, service)
         })
@@ -248,7 +248,7 @@ fn tags_datacenter_and_domain_select_the_instances() {
 fn consul_domain_has_node_tags_and_tagged_ipv6_addresses() {
     let member = json!({ "id": "a", "status": "alive", "generation": 1, "incarnation": 1, "tags": { "zone": "eu" },
         "address": "ws://10.0.0.1:7700/gossip", "is_self": false, "linked": false });
-    let service = json!({ "node": "a", "name": "web", "health": "up", "reason": "", "address": "10.0.0.1", "port": 80,
+    let service = json!({ "node": "a", "id": "web", "name": "web", "health": "up", "reason": "", "address": "10.0.0.1", "port": 80,
         "tags": {}, "tagged_addresses": [{ "tag": "lan_ipv6", "address": "fd00::1", "port": 80 }] });
     let catalog =
         serde_json::from_value(json!({ "members": [member], "services": [service] })).expect("a view");
