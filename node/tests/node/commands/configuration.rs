@@ -1,7 +1,7 @@
 #[cfg(unix)]
 use super::signal;
 use super::{Process, fails, rumormill, succeeds, text, until};
-use rumormill_testkit::cluster::cluster_name;
+use rumormill_testkit::cluster::{cluster_name, use_default_cluster};
 #[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -30,6 +30,8 @@ impl File {
 
 #[test]
 fn print_config_shows_values_and_origins() {
+    // The variable would override the file. This test starts no node.
+    use_default_cluster();
     let file = File::new("fanout: 3\narity: 3\n");
     let mut command =
         rumormill(&["run", "--config", file.path(), "--arity", "4", "--print-config", "--json"]);

@@ -100,17 +100,17 @@ async fn node_example_finds_the_service_and_tracks_the_flag() {
 
 #[tokio::test]
 async fn browser_example_tracks_the_service_and_the_flag_across_a_restart() {
-    check_page("html", example("html")).await;
+    check_page(example("html")).await;
 }
 
 #[tokio::test]
 async fn browser_example_also_works_with_heartbeats() {
     let (head, rest) = example("html").split_once("function watch").expect("the page defines `watch`");
     let (_, tail) = rest.split_once("\n  }\n").expect("the function ends");
-    check_page("heartbeats", &[head, example("javascript"), tail].concat()).await;
+    check_page(&[head, example("javascript"), tail].concat()).await;
 }
 
-async fn check_page(name: &str, page: &str) {
+async fn check_page(page: &str) {
     let mut setup = Setup::start().await;
     let server = setup.serve_page(page);
     let browser = Browser::start().await;

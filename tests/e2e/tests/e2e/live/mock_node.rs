@@ -3,11 +3,10 @@
 
 use futures_util::{SinkExt, StreamExt};
 use rumormill_api::{
-    EntryView, MemberView, OBSERVE_SUBPROTOCOL, Protection, Reply, Request, ServerMessage, StatusView,
-    StoreView, Totals,
+    EntryView, MemberView, OBSERVE_SUBPROTOCOL, Reply, Request, ServerMessage, StatusView, Totals,
 };
 use rumormill_core::{
-    Event, Generation, Incarnation, Instant, Kind, NodeId, Status, TraceEvent, TraceRecord, Tuning,
+    Event, Generation, Incarnation, Instant, Kind, NodeId, Status, TraceEvent, TraceRecord,
 };
 use rumormill_testkit::testing::free_ports;
 use std::{
@@ -189,7 +188,7 @@ async fn send_updates(
             }
             received = socket.next() => match received {
                 Some(Ok(Message::Text(request))) => {
-                    let Ok(Request { id, .. }) = serde_json::from_str(&request) else { continue };
+                    let Ok(Request { id, .. }) = serde_json::from_str::<Request>(&request) else { continue };
                     let why = behaviour.rejection.unwrap_or("the mock node has no data");
                     socket.send(text(&ServerMessage::Answer { id, reply: Reply::Refused(why.to_owned()) })).await?;
                 }
