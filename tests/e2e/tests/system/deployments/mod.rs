@@ -89,6 +89,8 @@ pub(crate) fn good_version_survives_a_crash_during_its_trial() {
     fleet.sites[LAST].machine.write("hold", "yes");
     fleet.deploy("two", Effect::Works, "", 0);
     let site = &mut fleet.sites[LAST];
+    // The machines get their places in a random order, so two trials of about 20 s each can precede this one.
+    until_within(4 * LIMIT, "the site's turn", || (site.activations().len() == 2).then_some(()));
     wait_for_response(&site.machine, "two");
     site.crash();
     site.machine.write("hold", "");
