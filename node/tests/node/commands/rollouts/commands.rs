@@ -105,6 +105,10 @@ fn outbound_only_participant_without_a_check_needs_the_unchecked_flag() {
     site.run("rumormill set app/mode old");
     let _consumer = site.spawn("exec rumormill watch app/ --state state --staged shop --exec true");
     let dry_run = start_command("new --dry-run 2>&1 || true");
-    super::until("the refusal", || hub.run(&dry_run).contains("--unchecked").then_some(()));
+    let refusal = super::until("the consumer", || {
+        let output = hub.run(&dry_run);
+        (output.contains("--unchecked") && !output.contains("no staged consumer")).then_some(output)
+    });
+    assert!(refusal.contains("rollout-site has no health check"), "{refusal}");
     assert_eq!(hub.run(&start_command("new --unchecked --soak 1ms --yes")), "committed app/mode\n");
 }
