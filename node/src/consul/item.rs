@@ -4,7 +4,6 @@ use super::index::{self, BlockingIndex};
 use crate::read::PageItem;
 use data_encoding::BASE64;
 use rumormill_core::store::{Key, Reading, Value};
-use rumormill_core::{Engine, Store};
 use serde_json::json;
 use xxhash_rust::xxh3::Xxh3Default;
 
@@ -35,7 +34,7 @@ impl KvItem {
 }
 
 impl PageItem for KvItem {
-    fn read(_: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
+    fn read(key: &Key, reading: Reading<'_>) -> Self {
         let mut version = Xxh3Default::new();
         version.update(&[reading.kind() as u8]);
         let value = match reading {

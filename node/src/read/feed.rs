@@ -112,10 +112,10 @@ impl WatchFeed {
 impl InitialScan {
     async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<WatchEvent>, ReadInterrupted> {
         let to_event = |entry: Entry| {
-            let mut event =
-                WatchEvent::new(entry.stamp_us.unwrap_or_default(), entry.key.clone(), entry.kind, None);
-            event.from = entry.author.clone().filter(|author| author != own_id);
-            event.entry = Some(entry);
+            let at_us = entry.stamp_us.unwrap_or_default();
+            let from = entry.author.clone().filter(|author| author != own_id);
+            let mut event = WatchEvent::new(at_us, entry.key.clone(), entry.kind, Some(entry));
+            event.from = from;
             event
         };
         let entries = self.scan.next_page().await?;

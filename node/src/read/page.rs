@@ -36,14 +36,14 @@ impl KeySelection {
 
 /// The form in which an API returns an entry of the store.
 pub(crate) trait PageItem: Send + 'static {
-    fn read(engine: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self;
+    fn read(key: &Key, reading: Reading<'_>) -> Self;
 
     /// Returns the size of the key and the value.
     fn bytes(&self) -> usize;
 }
 
 impl PageItem for Entry {
-    fn read(_: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
+    fn read(key: &Key, reading: Reading<'_>) -> Self {
         convert::entry_from_reading(key, &reading)
     }
 
@@ -137,7 +137,7 @@ pub(super) fn read<T: PageItem>(
                 page.remainder = Remainder::NotEmpty;
                 return page;
             }
-            let item = T::read(engine, &key, reading);
+            let item = T::read(&key, reading);
             page.push(item.bytes(), item);
             page.last_key = Some(key);
         }

@@ -94,7 +94,7 @@ impl ScopedReader {
                 return page;
             }
             for reading in driver.engine().state().get(&key) {
-                let item = T::read(driver.engine(), &key, reading);
+                let item = T::read(&key, reading);
                 page.push(item.bytes(), item);
             }
             page

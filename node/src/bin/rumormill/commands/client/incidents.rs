@@ -5,7 +5,7 @@ use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::abbreviate;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
-use rumormill_api::{IncidentList, InstanceView, MemberList, StatusView, SyncView};
+use rumormill_api::{IncidentList, InstanceView, MemberList, StatusView};
 use rumormill_core::Status;
 use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError};
@@ -23,11 +23,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
 /// on a node that is not ready.
-pub(super) async fn incident_lines(
-    client: &Client,
-    status: &StatusView,
-    sync: Option<&SyncView>,
-) -> Vec<String> {
+pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<String> {
+    let sync = status.sync.as_ref();
     let is_held = sync.is_some_and(|sync| sync.held_by.is_some());
     let lacks_data = sync.is_some_and(|sync| sync.state != SyncState::Synced);
     let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status, lacks_data)).await {

@@ -66,7 +66,7 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let client = client.accepting_partial_data(true);
-    let incidents = incidents::incident_lines(&client, &status, status.sync.as_ref()).await;
+    let incidents = incidents::incident_lines(&client, &status).await;
     let rows =
         incidents.into_iter().map(|line| ("incident", line)).chain(connection_warnings(&status)).chain(rows);
     let rows = rows.chain(status.leaves.map(|count| ("leaves", format!("{count} connected"))));
@@ -146,8 +146,7 @@ fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> Stri
 }
 
 fn describe_disk(status: &StatusView) -> String {
-    let disk = status.disk.as_ref();
-    match disk {
+    match &status.disk {
         None => "none; data is kept in memory only".to_owned(),
         Some(_) if status.disk_stalled => {
             "STALLED: recent changes are only in memory; check the disk".to_owned()
