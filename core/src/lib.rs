@@ -156,6 +156,8 @@ pub mod wire;
 pub mod transport;
 mod sync;
 pub mod engine;
+#[doc(hidden)]
+pub mod identity;
 pub mod merge;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};

@@ -13,6 +13,12 @@ use serde::{Deserialize, Serialize};
 /// Maximum length of a cluster name, in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 64;
 
+/// Maximum length of [`EngineConfig::state_kind`] in bytes. Two such names fit in the reason of a closed link.
+pub const STATE_KIND_BYTES_MAX: usize = 32;
+
+/// Precedes the kind of state in a handshake's cluster name. No command line can contain it.
+pub(crate) const STATE_KIND_SEPARATOR: char = '\0';
+
 /// The strategy that disseminates writes through the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -410,6 +416,11 @@ pub enum ConfigError {
     /// The rate limiter configuration is invalid, for the given reason.
     #[error("{0}")]
     Limiter(&'static str),
+    /// The name of the kind of state is empty or too long, or contains other characters.
+    #[error(
+        "the kind of state must have 1 to {STATE_KIND_BYTES_MAX} ASCII letters, digits or punctuation marks"
+    )]
+    StateKind,
 }
 
 /// The time at which a node runs its first gossip round.
@@ -434,6 +445,9 @@ pub const HEARTBEAT_MAX: Duration = Duration::from_secs(3_600);
 pub struct EngineConfig {
     /// The cluster name. Links to nodes of a different cluster are rejected.
     pub cluster: String,
+    /// The name of the [`State`](crate::State)'s type, such as `bloom-v1`. Links to nodes with another kind are rejected, before
+    /// either side decodes the other's data. The default is `None`, which stands for [`Store`](crate::Store).
+    pub state_kind: Option<String>,
     /// The name of this node.
     pub id: NodeId,
     /// The address at which peers can dial this node, or `None` if it accepts no connections.
@@ -489,6 +503,7 @@ impl EngineConfig {
     pub fn new(cluster: &str, id: NodeId) -> Self {
         Self {
             cluster: cluster.into(),
+            state_kind: None,
             id,
             address: None,
             generation: Generation(1),
@@ -514,6 +529,23 @@ impl EngineConfig {
         if self.cluster.is_empty() || self.cluster.len() > CLUSTER_BYTES_MAX {
             return Err(ConfigError::Cluster);
         }
+        let is_name = |kind: &String| {
+            (1..=STATE_KIND_BYTES_MAX).contains(&kind.len())
+                && kind.bytes().all(|byte| byte.is_ascii_graphic())
+        };
+        if !self.state_kind.as_ref().is_none_or(is_name) {
+            return Err(ConfigError::StateKind);
+        }
         self.tuning.check()
+    }
+
+    /// Returns the name that a handshake carries in [`Hello::cluster`](crate::wire::Hello::cluster). It includes the kind of state, so
+    /// that releases without kinds reject the handshake too.
+    #[doc(hidden)]
+    pub fn handshake_name(&self) -> String {
+        match &self.state_kind {
+            Some(kind) => alloc::format!("{}{STATE_KIND_SEPARATOR}{kind}", self.cluster),
+            None => self.cluster.clone(),
+        }
     }
 }

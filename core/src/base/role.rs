@@ -1,6 +1,6 @@
 //! The roles of nodes, and what each role permits.
 
-/// How a node takes part in a cluster.
+/// A node's role in a cluster.
 ///
 /// A peer's role comes from its link, because only the driver knows how the peer has authenticated. A member's record also
 /// implies a role, in which every client without an address and without hubs counts as a browser client.

@@ -4,7 +4,7 @@
 //! These methods are internal, and are not covered by the compatibility promise.
 
 use super::Engine;
-use crate::id::{Address, LinkId};
+use crate::id::{Address, LinkId, NodeId};
 use crate::state::State;
 use crate::store::Store;
 use crate::sync::Repairs;
@@ -13,14 +13,20 @@ use crate::transport::links::DialTarget;
 use crate::wire::{CloseReason, Hello};
 use alloc::vec::Vec;
 
-/// The values that the driver's guard announces in handshakes. Each is `None` if the driver does not compare it.
+/// The values that the engine shares with the driver's guard. A handshake announces the first two, unless they are `None`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct GuardValues {
     epoch_id: Option<u32>,
     cluster_fingerprint: Option<u32>,
+    /// The sender of the latest merged delta, or `Some(None)` after a local write, until a guard takes it.
+    merge_source: Option<Option<NodeId>>,
 }
 
 impl GuardValues {
+    pub(super) fn on_merge(&mut self, from: Option<&NodeId>) {
+        self.merge_source = Some(from.cloned());
+    }
+
     pub(super) fn epoch_id(&self) -> Option<u32> {
         self.epoch_id
     }
@@ -41,6 +47,20 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn set_cluster_fingerprint(&mut self, fingerprint: u32) {
         self.guard.cluster_fingerprint = Some(fingerprint);
+    }
+
+    /// Returns the source of the latest merge or write since the previous call. A [`Store`] records its sources itself.
+    pub(crate) fn take_merge_source(&mut self) -> Option<Option<NodeId>> {
+        self.guard.merge_source.take()
+    }
+
+    /// Returns `true` if this node, or the one whose state it has loaded, has ever completed its first sync.
+    pub(crate) fn has_synchronised(&self) -> bool {
+        self.first_sync.has_synchronised
+    }
+
+    pub(crate) fn set_has_synchronised(&mut self, has_synchronised: bool) {
+        self.first_sync.has_synchronised = has_synchronised;
     }
 
     /// Returns the seed to which this node has dialled the link.

@@ -24,7 +24,7 @@
 // | `replication` | `acks`; `readiness` after the first sync; `divergence` that repair cannot fix; `grown_batches` on fast links; `comparison_pause` and `digest_patches`, which reduce the digests of outbound-only nodes |
 // | `connections` | `congestion` and receipts; `dead_links`; `outbound_only` nodes and their `hub` |
 // | reporting | `event`, `notice`, `stats`, `status`, `introspection` |
-// | here | `settings` and seeds; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the agent; the `preview` of a future version; `instantiate`, which shortens debug builds |
+// | here | `settings` and seeds; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the guards; the store's `state_extras`; the `preview` of a future version; `instantiate`, which shortens debug builds |
 //
 // `base::role` lists what each kind of peer may do.
 
@@ -48,6 +48,7 @@ mod rounds;
 mod save;
 mod send;
 mod settings;
+mod state_extras;
 mod stats;
 mod status;
 mod suspension;
@@ -270,7 +271,7 @@ impl<S: State> Engine<S> {
         let writes = self.state.version().writes;
         let (result, merged) = write(&mut self.state)?;
         self.first_sync.own_write_count += self.state.version().writes.saturating_sub(writes);
-        if self.state.may_tell() {
+        if self.may_broadcast_own_writes() {
             self.broadcast_new_writes(merged.news, None, None, now);
         } else if merged.news.is_some() {
             self.sync_with_neighbours(None);
@@ -355,7 +356,10 @@ impl<S: State> Engine<S> {
     }
 
     fn emit_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {
-        self.state.on_changed(from);
+        match self.state.extras_mut() {
+            Some(extras) => extras.on_changed(from),
+            None => self.guard.on_merge(from),
+        }
         for Change { key, kind } in changes {
             self.emit(Event::Changed { key, kind, from: from.cloned() });
         }

@@ -131,7 +131,7 @@ impl<S: State> Engine<S> {
             Ok(Some(frame)) => frame,
             Ok(None) => return Ok(None),
             Err(refusal) => {
-                let reason = if wire::decode_hello(bytes, codec, &self.config.cluster).is_ok() {
+                let reason = if wire::decode_hello(bytes, codec, &self.config.handshake_name()).is_ok() {
                     SECOND_HANDSHAKE.into()
                 } else {
                     alloc::format!("{}; {ENCODING_ADVICE}", refusal.reason)
@@ -157,7 +157,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let anew = self.links.is_first_message_since_break(link);
-        if self.state.on_heard(anew, now) {
+        if self.state.extras_mut().is_some_and(|extras| extras.on_heard(anew, now)) {
             self.outboxes.replace_updates_with_summaries();
             self.outbox(peer).queue_summary(Hashes::All, Cause::Missed);
         }
@@ -187,10 +187,12 @@ impl<S: State> Engine<S> {
             self.first_sync.on_contact(peer, now);
             self.on_first_sync_flag(from, extensions.first_sync_flag);
         }
-        if kind.is_payload() && self.state.uses_notes() {
+        if kind.is_payload() && self.uses_notes() {
             // A browser client must not be able to attribute its writes to another client.
             let is_permitted = self.role_of(from).exchanges_notes();
-            self.state.on_notes(if is_permitted { &extensions.delta_notes } else { &[] });
+            if let Some(extras) = self.state.extras_mut() {
+                extras.on_notes(if is_permitted { &extensions.delta_notes } else { &[] });
+            }
         }
     }
 }

@@ -296,11 +296,11 @@ impl<S: State> Engine<S> {
                 self.repairs.on_peer_lost(id);
                 return None;
             }
-            let digest = self.state.brief_digest(None);
+            let digest = self.brief_digest(None);
             return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
         }
         if core::mem::take(&mut outbox.is_expiry_query_pending) {
-            let digest = self.state.expiry_query(id, now)?;
+            let digest = self.state.extras_mut()?.expiry_query(id, now)?;
             return Some(OutgoingMessage::new(Message::Digest { digest, mode: Mode::Push }, Cause::Missed));
         }
         self.next_exchange_message(id, now)
@@ -364,20 +364,20 @@ impl<S: State> Engine<S> {
     ) -> OutgoingMessage<S> {
         let PendingDelta { peer_digest, push, pull } = pending;
         if !push {
-            let digest = self.state.brief_digest(Some(&peer_digest));
+            let digest = self.brief_digest(Some(&peer_digest));
             return OutgoingMessage::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer);
         }
         let window_bytes = self.links.flow(id).map_or(usize::MAX, Flow::window_bytes);
-        let part = self.state.grown_delta(&peer_digest, self.grown_batch_bytes(id), window_bytes, now);
+        let part = match self.state.extras() {
+            Some(extras) => extras.grown_delta(&peer_digest, self.grown_batch_bytes(id), window_bytes, now),
+            None => self.state.delta_within(&peer_digest, window_bytes, now),
+        };
         let notes = match &part {
             Some(part) => self.notes_for(id, &part.delta, Some(&peer_digest)),
             None => Vec::new(),
         };
-        let digest = if pull || part.is_none() {
-            Some(Record(self.state.brief_digest(Some(&peer_digest))))
-        } else {
-            None
-        };
+        let digest =
+            if pull || part.is_none() { Some(Record(self.brief_digest(Some(&peer_digest)))) } else { None };
         let write_count = part.as_ref().map_or(0, |part| part.writes.len());
         let delta = part.map(|part| part.delta);
         let mut response = OutgoingMessage::new(Message::Delta { delta, digest }, Cause::Answer);
@@ -388,11 +388,12 @@ impl<S: State> Engine<S> {
 
     /// Returns the state's notes on a delta, if the peer uses and may receive them.
     fn notes_for(&mut self, id: &NodeId, delta: &S::Delta, peer_digest: Option<&S::Digest>) -> Vec<u8> {
-        if self.state.uses_notes()
+        if let Some(extras) = self.state.extras()
+            && extras.uses_notes()
             && self.links.supports(id, wire::NOTES)
             && self.role_of(id).exchanges_notes()
         {
-            self.state.notes(delta, peer_digest)
+            extras.notes(delta, peer_digest)
         } else {
             Vec::new()
         }
@@ -507,8 +508,11 @@ impl<S: State> Engine<S> {
         if kind == MessageKind::Announce {
             extensions.has_undiallable_members = self.undiallable_members().next().is_some();
         }
-        if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
-            extensions.encoded_missing_writes = self.state.deficit();
+        if let Some(extras) = self.state.extras()
+            && extras.has_deficit()
+            && matches!(message, Message::Delta { delta: Some(_), .. })
+        {
+            extensions.encoded_missing_writes = extras.deficit();
         }
     }
 

@@ -93,17 +93,20 @@
 //! assert!(engine.state().0.contains(&7));
 //! ```
 
+mod extras;
 pub mod hlc;
 pub mod key;
 mod laws;
 pub mod text;
 pub mod version;
 
+#[doc(hidden)]
+pub use extras::{Batch, Dependency, StateExtras};
 pub(crate) use laws::MESSAGE_BYTES_MAX;
 pub use laws::assert_state_laws;
 
 use crate::hash::StateHash;
-use crate::id::{Generation, NodeId, Writer};
+use crate::id::{Generation, Writer};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -203,31 +206,6 @@ impl<D> Default for Merged<D> {
     }
 }
 
-/// Describes how a merged repair batch contributed to a node's first sync. See [`State::merge_batch`].
-#[non_exhaustive]
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct Batch {
-    /// Whether the batch is the first of a transfer that covers the whole state.
-    pub is_first: bool,
-    /// Whether the batch supplied data that was still missing for the first sync.
-    pub is_progress: bool,
-}
-
-/// Writes of another writer that a peer needs before it can acknowledge this node's operations. For example, a
-/// delete of a key that was already deleted depends on the earlier delete.
-#[non_exhaustive]
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Dependency {
-    pub(crate) writer: Writer,
-    /// A peer that has every write of `writer` up to this sequence number satisfies the dependency.
-    pub(crate) sequence: u32,
-    /// The exact set of required writes, which can have gaps, in the state's own encoding.
-    #[serde(rename = "writes")]
-    pub(crate) encoded_required_writes: Vec<u8>,
-}
-
 /// The error returned for a malformed delta, such as one with an out-of-range sequence number or an oversized
 /// value. The state is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -249,7 +227,8 @@ pub struct DecodeError;
 /// `examples/strategies.rs` a counter, and [`Text`](crate::Text) a register. Write to a state with
 /// [`Engine::write`](crate::Engine::write), and test it with [`assert_state_laws`].
 ///
-/// For a value of at most 64 KiB, [`Merge`](crate::Merge) needs only one method, and also works on a native node.
+/// The package `rumormill-replica` runs any state on WebSockets, in a test cluster and in the dashboard. For a small value,
+/// [`Merge`](crate::Merge) needs only one method, but sends the whole value with each change.
 ///
 /// Digests and deltas are encoded with [postcard](https://docs.rs/postcard), which stores no field names. Their types must be the same on all nodes, and
 /// must not use serde's `skip_serializing_if`, `flatten` or `untagged`. Each must fit in one message of
@@ -320,13 +299,6 @@ pub trait State: Sized {
         Vec::new()
     }
 
-    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine sends these
-    /// digests.
-    #[doc(hidden)]
-    fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
-        self.digest(theirs)
-    }
-
     /// Like [`delta`](Self::delta), but aims at no more than `bytes_max` bytes, so that a slow link delivers the result soon.
     /// A state that does not override this method ignores that limit.
     fn delta_within(
@@ -337,170 +309,6 @@ pub trait State: Sized {
     ) -> Option<Part<Self::Delta>> {
         let _ = bytes_max;
         self.delta(theirs, now)
-    }
-
-    /// Like [`delta_within`](Self::delta_within), but the result may have `grown_bytes` if its usual size is smaller.
-    #[doc(hidden)]
-    fn grown_delta(
-        &self,
-        theirs: &Self::Digest,
-        grown_bytes: usize,
-        bytes_max: usize,
-        now: Instant,
-    ) -> Option<Part<Self::Delta>> {
-        let _ = grown_bytes;
-        self.delta_within(theirs, bytes_max, now)
-    }
-
-    /// Returns the number of keys for which the state with the digest `theirs` is missing a write, or the
-    /// total number of keys if `theirs` is `None`.
-    ///
-    /// Deleted keys count if `with_deletes` is set, which is appropriate if a peer may still store their
-    /// values.
-    #[doc(hidden)]
-    fn lacking(&self, theirs: Option<&Self::Digest>, with_deletes: bool) -> u64 {
-        let _ = (theirs, with_deletes);
-        0
-    }
-
-    /// Merges a repair delta during the node's first sync.
-    ///
-    /// If `adopt` is set and the delta is the first of several batches, the state records a *sync target*:
-    /// the writes that it must receive to complete the sync. The target consists of all writes that the
-    /// sender has seen, and those that the sender is itself still missing. `adopt` contains the latter, as
-    /// encoded by [`deficit`](Self::deficit).
-    ///
-    /// The default implementation suits a state that always fits in one delta.
-    #[doc(hidden)]
-    fn merge_batch(
-        &mut self,
-        delta: Self::Delta,
-        adopt: Option<&[u8]>,
-        now: Instant,
-    ) -> Result<(Merged<Self::Delta>, Batch), InvalidDelta> {
-        let _ = adopt;
-        Ok((self.merge(delta, None, now)?, Batch { is_first: true, is_progress: false }))
-    }
-
-    /// Returns `true` if the state exchanges notes: optional data that accompanies a delta and does not affect
-    /// the merge. The result must not change while an engine runs.
-    #[doc(hidden)]
-    fn uses_notes(&self) -> bool {
-        false
-    }
-
-    /// Returns the notes to send with `delta`, which responds to the digest `theirs` if there is one.
-    #[doc(hidden)]
-    fn notes(&self, delta: &Self::Delta, theirs: Option<&Self::Digest>) -> Vec<u8> {
-        let _ = (delta, theirs);
-        Vec::new()
-    }
-
-    /// Called before a received delta is merged, with its notes. They are empty if the sender attached none.
-    #[doc(hidden)]
-    fn on_notes(&mut self, notes: &[u8]) {
-        let _ = notes;
-    }
-
-    /// Returns `true` if the state is still missing writes from the sync target that
-    /// [`merge_batch`](Self::merge_batch) recorded.
-    #[doc(hidden)]
-    fn has_deficit(&self) -> bool {
-        false
-    }
-
-    /// Encodes the deficit, which is the part of the sync target that this state has not received, for
-    /// sending to a peer. The result is empty if no writes are known to be missing.
-    #[doc(hidden)]
-    fn deficit(&self) -> Vec<u8> {
-        Vec::new()
-    }
-
-    /// Discards the sync target, so that the state no longer reports any writes as missing.
-    #[doc(hidden)]
-    fn clear_deficit(&mut self) {}
-
-    /// Returns `true` if `delta` responds to an old digest, and this state has since produced a newer digest.
-    /// Anti-entropy repair then continues only from the response to the newer digest.
-    #[doc(hidden)]
-    fn is_outdated(&self, delta: &Self::Delta) -> bool {
-        let _ = delta;
-        false
-    }
-
-    /// Returns `true` if `theirs` describes only a part of the peer's state. It then compares as a conflict, whatever the peer has.
-    #[doc(hidden)]
-    fn is_partial(theirs: &Self::Digest) -> bool {
-        let _ = theirs;
-        false
-    }
-
-    /// Called when a message arrives from a peer.
-    ///
-    /// `anew` means that all links that previously delivered messages have broken. That also happens when a
-    /// virtual machine is restored from a snapshot, in which case the node's recent writes may reuse sequence
-    /// numbers.
-    ///
-    /// Returns `true` if writes made since the previous contact must be sent by anti-entropy repair instead
-    /// of being broadcast.
-    #[doc(hidden)]
-    fn on_heard(&mut self, anew: bool, now: Instant) -> bool {
-        let _ = (anew, now);
-        false
-    }
-
-    /// Called with the digest of a peer, or with `None` if the peer's state equals this one.
-    #[doc(hidden)]
-    fn on_compared(&mut self, theirs: Option<&Self::Digest>) {
-        let _ = theirs;
-    }
-
-    /// Returns `true` if the state with the digest `theirs` has seen exactly the same writes. Unlike [`compare`](Self::compare),
-    /// this must not report a conflict in order to repair damaged contents.
-    #[doc(hidden)]
-    fn has_same_writes(&self, theirs: &Self::Digest) -> bool {
-        self.compare(theirs) == Comparison::Equal
-    }
-
-    /// Returns `true` if the state has estimated expiry times to compare with those of `peer`.
-    ///
-    /// This method and the next two are not covered by the compatibility promise.
-    #[doc(hidden)]
-    fn is_expiry_query_due(&self, peer: &NodeId, now: Instant) -> bool {
-        let _ = (peer, now);
-        false
-    }
-
-    /// Returns a digest to which `peer` responds with its expiry times, if a query is due.
-    #[doc(hidden)]
-    fn expiry_query(&mut self, peer: &NodeId, now: Instant) -> Option<Self::Digest> {
-        let _ = (peer, now);
-        None
-    }
-
-    /// Applies the response to an expiry query. Returns `None` for any other delta, which the caller then merges.
-    #[doc(hidden)]
-    fn on_expiry_response(
-        &mut self,
-        peer: &NodeId,
-        delta: &Self::Delta,
-        now: Instant,
-    ) -> Result<Option<Vec<Change>>, InvalidDelta> {
-        let _ = (peer, delta, now);
-        Ok(None)
-    }
-
-    /// Called after a merge with the peer that sent the delta, and after a local write or an expiry with `None`.
-    #[doc(hidden)]
-    fn on_changed(&mut self, from: Option<&NodeId>) {
-        let _ = from;
-    }
-
-    /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy
-    /// repair.
-    #[doc(hidden)]
-    fn may_tell(&self) -> bool {
-        true
     }
 
     /// Returns the generation of the writer ID under which this state writes, and the sequence number of its
@@ -515,19 +323,6 @@ pub trait State: Sized {
         0
     }
 
-    /// Returns the dependencies of the local operations so far, or nothing if they have not changed since the
-    /// previous call. Each one includes the earlier dependencies on the same writer.
-    #[doc(hidden)]
-    fn take_dependencies(&mut self) -> Vec<Dependency> {
-        Vec::new()
-    }
-
-    /// Returns `true` if this state has seen all writes in a peer's `dependency`.
-    #[doc(hidden)]
-    fn has_received(&self, dependency: &Dependency) -> bool {
-        self.received_up_to(&dependency.writer) >= dependency.sequence
-    }
-
     /// Returns the next time at which [`expire`](Self::expire) must be called, if any.
     fn deadline(&self) -> Option<Instant> {
         None
@@ -537,5 +332,16 @@ pub trait State: Sized {
     fn expire(&mut self, now: Instant) -> Vec<Change> {
         let _ = now;
         Vec::new()
+    }
+
+    /// Returns the internal methods of [`Store`](crate::Store).
+    #[doc(hidden)]
+    fn extras(&self) -> Option<&dyn StateExtras<Self::Digest, Self::Delta>> {
+        None
+    }
+
+    #[doc(hidden)]
+    fn extras_mut(&mut self) -> Option<&mut dyn StateExtras<Self::Digest, Self::Delta>> {
+        None
     }
 }

@@ -31,7 +31,7 @@ pub(super) type SyncDeficit = Map<u32, SeenSequences>;
 struct EncodedDeficit(#[serde(deserialize_with = "read::seen")] Vec<SeenFromWriter>);
 
 impl Store {
-    /// Implements [`State::merge_batch`](crate::State::merge_batch).
+    /// Implements [`StateExtras::merge_batch`](crate::state::StateExtras::merge_batch).
     pub(super) fn merge_first_sync_batch(
         &mut self,
         delta: Delta,

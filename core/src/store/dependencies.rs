@@ -36,7 +36,7 @@ impl RemovalDependencies {
 }
 
 impl Store {
-    /// Implements [`State::take_dependencies`](crate::State::take_dependencies).
+    /// Implements [`StateExtras::take_dependencies`](crate::state::StateExtras::take_dependencies).
     pub(super) fn removal_dependencies(&mut self) -> Vec<Dependency> {
         let mut dependencies = Vec::new();
         if !core::mem::take(&mut self.removals.has_new_removal) {

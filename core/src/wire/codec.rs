@@ -9,6 +9,7 @@ use super::message::{
 };
 use super::signal::Signal;
 use crate::base::record;
+use crate::config::STATE_KIND_SEPARATOR;
 use alloc::string::String;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -171,13 +172,23 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
         Codec::Json => serde_json::from_slice(bytes).map_err(|_| malformed())?,
     };
     if hello.cluster != cluster {
-        let reason = alloc::format!(
-            "this is cluster '{cluster}', not '{}'; use the same name to join them",
-            hello.cluster
-        );
-        return Err(CloseReason::new(CloseCode::Cluster, reason));
+        return Err(CloseReason::new(CloseCode::Cluster, describe_other_cluster(cluster, &hello.cluster)));
     }
     Ok(hello)
+}
+
+/// Explains the difference between the cluster names of two handshakes, which include the kind of state.
+fn describe_other_cluster(ours: &str, theirs: &str) -> String {
+    let [(ours, our_kind), (theirs, their_kind)] =
+        [ours, theirs].map(|name| match name.split_once(STATE_KIND_SEPARATOR) {
+            Some((cluster, kind)) => (cluster, alloc::format!("'{kind}'")),
+            None => (name, "Store".into()),
+        });
+    if our_kind == their_kind {
+        alloc::format!("this is cluster '{ours}', not '{theirs}'; use the same name to join them")
+    } else {
+        alloc::format!("the nodes have different kinds of state: {our_kind} and {their_kind}")
+    }
 }
 
 /// Decodes a frame that follows the handshake. Returns `None` if the message type is from a later version.

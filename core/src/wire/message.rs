@@ -2,6 +2,7 @@
 
 use super::instances::InstanceSync;
 use crate::base::record::{self, Record};
+use crate::config::EngineConfig;
 use crate::config::Mode;
 use crate::hash::StateHash;
 use crate::id::{Address, Generation, Incarnation, NodeId};
@@ -76,7 +77,7 @@ pub(crate) const ORIGIN_MAX: usize = 32;
 pub struct Hello {
     /// The newest protocol version that the sender supports.
     pub version: u16,
-    /// The cluster's name.
+    /// The cluster's name. If the sender has a [kind of state](crate::EngineConfig::state_kind), a NUL character and that kind follow.
     pub cluster: String,
     /// The oldest protocol version that the sender supports. The link uses the newest common version.
     pub oldest: u16,
@@ -97,6 +98,12 @@ pub struct Hello {
 }
 
 impl Hello {
+    /// Returns `true` if the node with these settings has sent the handshake, and so has dialled itself.
+    #[doc(hidden)]
+    pub fn is_from(&self, config: &EngineConfig) -> bool {
+        self.node == config.id && self.generation == config.generation && self.address == config.address
+    }
+
     /// Returns the ID of the sender's epoch, which changes when a cluster is restored from a backup. Returns `None` if
     /// the sender does not compare epochs.
     #[doc(hidden)]

@@ -3,7 +3,7 @@
 
 use crate::faulty_peer::FaultyPeer;
 use crate::net::Net;
-use rumormill_core::state::State;
+use rumormill_core::state::StateExtras;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Input, MessageKind, Tuning, Value};
 use serde_json::json;

@@ -6,6 +6,7 @@
 #![cfg(target_pointer_width = "64")]
 
 use peak_alloc::PeakAlloc;
+use rumormill_core::state::StateExtras;
 use rumormill_core::store::{Key, Limits};
 use rumormill_core::{Generation, Instant, NodeId, State, Store, Value, Writer};
 

@@ -37,7 +37,7 @@ impl<S: State> Engine<S> {
         let fingerprint = self.guard.cluster_fingerprint().filter(|_| codec == Codec::Postcard);
         let hello = Hello {
             version: wire::VERSION + u16::from(self.config.preview),
-            cluster: self.config.cluster.clone(),
+            cluster: self.config.handshake_name(),
             oldest: wire::VERSION_OLDEST,
             features: wire::REQUIRED_FEATURES
                 | if codec == Codec::Postcard { wire::epoch_features(self.guard.epoch_id()) } else { 0 }
@@ -45,7 +45,7 @@ impl<S: State> Engine<S> {
                 | if self.config.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
-                | if self.state.uses_notes() { wire::NOTES } else { 0 }
+                | if self.uses_notes() { wire::NOTES } else { 0 }
                 | self.first_sync_flag().to_features()
                 | if self.admission.is_admitted() { 0 } else { wire::JOINS },
             node: record.id,

@@ -340,7 +340,7 @@ impl<S: State> Engine<S> {
             LinkState::Dialing => {
                 Err(CloseReason::new(CloseCode::Malformed, "received a frame before the link was up"))
             }
-            LinkState::Greeting => match wire::decode_hello(frame, codec, &self.config.cluster) {
+            LinkState::Greeting => match wire::decode_hello(frame, codec, &self.config.handshake_name()) {
                 Ok(hello) => self.on_hello(id, hello, frame.len()),
                 Err(refusal) => Err(refusal),
             },

@@ -193,13 +193,17 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
     /// leaving, has left, or has just stayed because of them. A copy on another leaving member does not count.
+    ///
+    /// A state other than [`Store`](crate::Store) counts as one key.
     pub fn unreplicated_keys(&self) -> u64 {
         match self.lifecycle.phase {
             Phase::HandingOff(_) => {
                 let may_stay = |member: &Member| member.id != self.config.id && member.status != Status::Left;
                 let may_stay = self.membership.list().iter().any(may_stay);
-                self.state
-                    .lacking(self.lifecycle.handoff_target.as_ref().map(|target| &target.digest), may_stay)
+                self.count_lacking(
+                    self.lifecycle.handoff_target.as_ref().map(|target| &target.digest),
+                    may_stay,
+                )
             }
             _ => self.lifecycle.unreplicated_key_count,
         }

@@ -96,7 +96,8 @@ impl<S: State> Engine<S> {
     fn begin_ack_wait(&mut self, count: u32, acknowledgers: Acknowledgers, now: Instant) -> AckId {
         self.advance_time(now);
         let prefix = self.own_write_prefix();
-        let dependencies = self.state.take_dependencies();
+        let dependencies =
+            self.state.extras_mut().map(|extras| extras.take_dependencies()).unwrap_or_default();
         let id = self.acks.waits.begin(prefix.unwrap_or_default(), dependencies, count, acknowledgers, now);
         if prefix.is_none() || self.lifecycle.is_stopped() {
             self.finish_ack_waits(true, now);
@@ -139,7 +140,7 @@ impl<S: State> Engine<S> {
         // After a restore from a snapshot, peers may have other writes under the same sequence numbers. Their
         // acknowledgements mean nothing until the state has confirmed its writes, or has renumbered them.
         let prefix = self.own_write_prefix().unwrap_or_default();
-        let is_confirmed = self.state.may_tell();
+        let is_confirmed = self.may_broadcast_own_writes();
         if !is_confirmed || prefix.generation != self.acks.waits.own_writer_generation() {
             self.acks.waits.restart_all_waits(prefix, now);
         }
@@ -247,10 +248,9 @@ impl<S: State> Engine<S> {
             } else {
                 let generation = request.writer_generation;
                 let sequence = self.state.received_up_to(&Writer { node: peer.clone(), generation });
-                request
-                    .missing_dependencies
-                    .dependencies
-                    .retain(|dependency| !self.state.has_received(dependency));
+                request.missing_dependencies.dependencies.retain(|dependency| {
+                    self.state.extras().is_none_or(|extras| !extras.has_received(dependency))
+                });
                 match request.next_response(sequence, now) {
                     Some(AckResponse::Ack) => {
                         let ack = Signal::Ack {

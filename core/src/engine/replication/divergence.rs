@@ -8,6 +8,7 @@ use crate::engine::{Engine, Notice};
 use crate::hash::StateHash;
 use crate::id::{Incarnation, NodeId};
 use crate::ordered::Map;
+use crate::state::Comparison;
 use crate::state::State;
 use crate::time::{Duration, Instant};
 
@@ -101,6 +102,10 @@ impl<S: State> Engine<S> {
     pub(super) fn check_digest_for_divergence(&mut self, peer: &NodeId, theirs: &S::Digest) {
         let Some(mismatch) = self.divergence.mismatches.get_mut(peer) else { return };
         let is_unchanged = self.state.version().hash == self.divergence.own_hash;
-        mismatch.has_same_writes = is_unchanged && self.state.has_same_writes(theirs);
+        mismatch.has_same_writes = is_unchanged
+            && match self.state.extras() {
+                Some(extras) => extras.has_same_writes(theirs),
+                None => self.state.compare(theirs) == Comparison::Equal,
+            };
     }
 }

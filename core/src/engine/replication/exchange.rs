@@ -6,7 +6,7 @@ use crate::engine::event::Event;
 use crate::hash::StateHash;
 use crate::id::{NodeId, Writer};
 use crate::membership::member::Status;
-use crate::state::{Comparison, InvalidDelta, Merged, State};
+use crate::state::{Batch, Comparison, InvalidDelta, Merged, State};
 use crate::sync::{Hashes, PendingDelta};
 use crate::time::Instant;
 use crate::wire::{Cause, CloseCode, CloseReason, Extensions, Message, SyncFlag};
@@ -64,7 +64,8 @@ impl<S: State> Engine<S> {
 
     /// Queries a peer for its expiry times if the state needs them. Equal hashes do not show that those times agree.
     pub(in crate::engine) fn queue_expiry_query(&mut self, peer: &NodeId, now: Instant) {
-        if !self.state.is_expiry_query_due(peer, now) || !self.lifecycle.is_running() {
+        let is_due = self.state.extras().is_some_and(|extras| extras.is_expiry_query_due(peer, now));
+        if !is_due || !self.lifecycle.is_running() {
             return;
         }
         let is_alive = self.membership.list().status(peer) == Some(Status::Alive);
@@ -76,7 +77,7 @@ impl<S: State> Engine<S> {
 
     /// Records that a peer's state is equal to this node's.
     fn on_equal_state(&mut self, from: &NodeId, flag: SyncFlag) {
-        self.state.on_compared(None);
+        self.report_comparison(None);
         self.divergence.forget(from);
         self.on_caught_up_with_peer(from, flag);
     }
@@ -126,7 +127,7 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) {
         if self.role_of(from).is_replica() {
-            self.state.on_compared(Some(&theirs));
+            self.report_comparison(Some(&theirs));
             self.check_digest_for_divergence(from, &theirs);
         }
         let (newer, older) = match self.state.compare(&theirs) {
@@ -135,7 +136,8 @@ impl<S: State> Engine<S> {
             Comparison::Older => (false, true),
             Comparison::Conflict => (true, true),
         };
-        if older && !S::is_partial(&theirs) && self.role_of(from).is_replica() {
+        let is_partial = self.state.extras().is_some_and(|extras| extras.is_partial(&theirs));
+        if older && !is_partial && self.role_of(from).is_replica() {
             self.stall_detector.on_missing_writes(from, Some(&theirs), now);
         }
         if newer {
@@ -183,16 +185,20 @@ impl<S: State> Engine<S> {
         extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, CloseReason> {
-        if let Some(delta) = &delta {
-            let response = self.state.on_expiry_response(from, delta, now);
+        let mut is_outdated = false;
+        if let Some(delta) = &delta
+            && let Some(extras) = self.state.extras_mut()
+        {
+            let response = extras.on_expiry_response(from, delta, now);
             if let Some(changes) = response.map_err(invalid_delta_refusal)? {
                 let is_new = !changes.is_empty();
                 self.emit_changes(changes, Some(from));
                 return Ok(is_new);
             }
+            is_outdated = extras.is_outdated(delta);
         }
         let is_page = delta.is_some();
-        let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
+
         let merged = delta
             .map_or(Ok(Merged::default()), |delta| self.merge_repair_batch(delta, from, extensions, now))?;
         self.on_writes_repaired(&merged.repaired, from, now);
@@ -249,7 +255,14 @@ impl<S: State> Engine<S> {
         };
         let adopt =
             self.first_sync.must_obtain_writes_of(peer).then_some(&extensions.encoded_missing_writes[..]);
-        let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(invalid_delta_refusal)?;
+        let result = match self.state.extras_mut() {
+            Some(extras) => extras.merge_batch(delta, adopt, now),
+            None => self
+                .state
+                .merge(delta, None, now)
+                .map(|merged| (merged, Batch { is_first: true, is_progress: false })),
+        };
+        let (merged, batch) = result.map_err(invalid_delta_refusal)?;
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
             // The repair began with another peer, so the current peer has not supplied the earlier keys.

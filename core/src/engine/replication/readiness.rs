@@ -88,7 +88,9 @@ impl<S: State> Engine<S> {
         self.advance_time(now);
         let lacks_data = self.sync_status().state == SyncState::Incomplete || self.awaits_seed();
         if lacks_data {
-            self.state.clear_deficit();
+            if let Some(extras) = self.state.extras_mut() {
+                extras.clear_deficit();
+            }
             self.first_sync.accept_incomplete_store();
             self.instance_lists.complete_first_sync();
             self.queue_notice(Notice::Sync(SyncState::Synced));
@@ -97,7 +99,7 @@ impl<S: State> Engine<S> {
     }
 
     pub(in crate::engine) fn update_first_sync_state(&mut self) {
-        if self.sync_status().state == SyncState::Synced && !self.state.has_deficit() {
+        if self.sync_status().state == SyncState::Synced && !self.has_deficit() {
             return;
         }
         if let Some(state) = self.first_sync.update(self.sync_conditions(), self.now) {
@@ -114,7 +116,7 @@ impl<S: State> Engine<S> {
             is_alone: self.members().active_count() <= 1,
             seeds: self.seed_responses(),
             may_miss_synced_peer: self.may_miss_synced_peer(),
-            has_deficit: self.state.has_deficit(),
+            has_deficit: self.has_deficit(),
             awaits_service_instances: self.role().replicates_instance_lists()
                 && self.instance_lists.blocks_first_sync(self.members()),
             seen_write_count: self.state.version().writes,
@@ -169,7 +171,7 @@ impl<S: State> Engine<S> {
     pub(in crate::engine) fn first_sync_flag(&self) -> SyncFlag {
         let seeds = self.seed_responses();
         let awaits_response = seeds == SeedResponses::Pending && self.first_sync.awaits_seed(seeds);
-        self.first_sync.flag_to_send(self.state.has_deficit(), awaits_response)
+        self.first_sync.flag_to_send(self.has_deficit(), awaits_response)
     }
 
     /// Records the flag of an anti-entropy message, which unlike a handshake shows whether its sender waits for a seed.
@@ -229,7 +231,7 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if the store has reached the state of a peer at least once.
     pub(in crate::engine) fn has_caught_up(&self) -> bool {
-        self.first_sync.has_compared_with_peer() && !self.state.has_deficit()
+        self.first_sync.has_compared_with_peer() && !self.has_deficit()
     }
 
     /// Returns `true` if the store is missing at most one repair batch, as far as this node knows.

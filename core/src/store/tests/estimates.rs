@@ -3,6 +3,7 @@
 use super::{assert_sound, deliver, key, number, repair, store, travel, writer};
 use crate::rng::Rng;
 use crate::state::State;
+use crate::state::StateExtras;
 use crate::store::{DOUBTED_MAX, Key, Limits, Store};
 use crate::time::{Duration, Instant};
 use alloc::format;

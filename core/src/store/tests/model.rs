@@ -14,6 +14,7 @@ use super::{assert_sound, newest};
 use crate::id::{Generation, NodeId, Writer};
 use crate::rng::Rng;
 use crate::state::State;
+use crate::state::StateExtras;
 use crate::state::key::{Key, Kind};
 use crate::store::delta::{Delta, Rumor, SyncRequest};
 use crate::store::entry_key::EntryKey;

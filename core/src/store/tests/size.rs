@@ -4,6 +4,7 @@
 extern crate std;
 
 use super::{answer, assert_same, deliver, key, newest, number, repair, second, store, travel, writer};
+use crate::state::StateExtras;
 use crate::state::{Comparison, State};
 use crate::store::entry_key::EntryKey;
 use crate::store::write::Dot;

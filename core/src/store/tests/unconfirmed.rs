@@ -2,6 +2,7 @@
 
 use super::{answer, assert_sound, deliver, key, newest, number, repair, store, writer};
 use crate::state::State;
+use crate::state::StateExtras;
 use crate::store::{Limits, Store, Value};
 use crate::time::{Duration, Instant};
 use alloc::format;

@@ -9,7 +9,8 @@ use super::{CheckContext, Checker, Property};
 use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
-use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, State, Status, Strategy};
+use rumormill_core::state::StateExtras;
+use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, Status, Strategy};
 use std::collections::BTreeMap;
 
 /// Maximum time for one hop of a broadcast, as a multiple of the latency. It allows for a dial and a handshake.

@@ -15,13 +15,14 @@ use super::registers;
 use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::LOG_TARGET;
-use crate::cluster::identity::{Comparison, LatestRefusal, OwnIdentity};
+use crate::cluster::identity::LatestRefusal;
 use crate::keys::fleet::leaves::known_hubs;
 use crate::keys::write::is_active_member;
 use crate::tokens::protect_revocations;
 use bytes::Bytes;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
-use rumormill_core::wire::{self, CloseReason, Hello, Message};
+use rumormill_core::identity::{Comparison, OwnIdentity};
+use rumormill_core::wire::{self, CloseReason, Message};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store};
 use tracing::{info, warn};
 
@@ -51,7 +52,8 @@ pub(crate) struct EpochGuard {
 
 impl EpochGuard {
     pub(crate) fn new(has_disk: bool, engine: &mut Engine<Store>) -> Self {
-        let identity = OwnIdentity::load(engine);
+        let record = engine.state().cluster_record().to_vec();
+        let identity = OwnIdentity::load(&record, engine);
         let guard = Self { epoch: Epoch::load(engine.state()), identity, has_disk, ..Self::default() };
         engine.set_epoch_id(guard.epoch_id());
         guard
@@ -224,7 +226,7 @@ impl EpochGuard {
             && engine.connects_intended_nodes(id, &hello)
         {
             link.peer_epoch_id = hello.epoch_id();
-            if hello.compares_identities() && !is_own_hello(&hello, engine) {
+            if hello.compares_identities() && !hello.is_from(engine.config()) {
                 self.identity.refresh(engine);
                 link.comparison =
                     Some(Comparison::new(wire::decode_cluster_fingerprint(&frame), self.identity.get()));
@@ -489,10 +491,4 @@ impl EpochGuard {
     fn has_dialled_for_join(&self, id: LinkId, engine: &Engine<Store>) -> bool {
         self.deliberate_join.as_ref().is_some_and(|join| join.has_dialled(id, engine))
     }
-}
-
-/// Returns `true` if the node has dialled itself.
-fn is_own_hello(hello: &Hello, engine: &Engine<Store>) -> bool {
-    let config = engine.config();
-    hello.node == config.id && hello.generation == config.generation && hello.address == config.address
 }

@@ -1,9 +1,10 @@
-//! The guard's comparison of [identities](crate::cluster::identity). Offers carry them, so that the rules for epochs can take precedence.
+//! The guard's comparison of [identities](rumormill_core::identity). Offers carry them, so that the rules for epochs can take precedence.
 
 use super::guard::EpochGuard;
 use super::message::Offer;
 use crate::LOG_TARGET;
-use crate::cluster::identity::{LatestRefusal, REFUSAL_REASON, Refusal, Relation};
+use crate::cluster::identity::{LatestRefusal, REFUSAL_REASON, Refusal};
+use rumormill_core::identity::Relation;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Duration, Engine, Instant, LinkId, Store};
 use tracing::warn;

@@ -1,8 +1,8 @@
 //! The links as the guard sees them, and the queues between the driver and the engine.
 
 use super::message::{GuardFrame, TransferMessage};
-use crate::cluster::identity::{Comparison, Identity};
 use bytes::Bytes;
+use rumormill_core::identity::{Comparison, Identity};
 use rumormill_core::wire::{CloseReason, FRAME_BYTES_MAX};
 use rumormill_core::{CloseCode, Duration, Engine, Input, Instant, LinkId, Output, Store};
 use std::collections::{BTreeMap, VecDeque};

@@ -1,9 +1,9 @@
 //! The frames that two agents exchange about their epochs and identities. They share a link with the frames of the engines.
 
 use super::epoch::Epoch;
-use crate::cluster::identity::Introduction;
 use bytes::Bytes;
 use rumormill_api::held::Decision;
+use rumormill_core::identity::Introduction;
 use rumormill_core::store::{Delta, SyncRequest};
 use rumormill_core::wire::{self, CloseReason, Frame, Message};
 use rumormill_core::{Address, CloseCode, Codec, Generation, NodeId};

@@ -10,6 +10,7 @@ use crate::history::state::HistorySettings;
 use crate::history::table::KeyHash;
 use crate::history::{HistoryError, load, timeline};
 use rumormill_api::history::VersionView;
+use rumormill_core::state::StateExtras;
 use rumormill_core::store::{Delta, Limits};
 use rumormill_core::{Generation, Instant, NodeId, State, Store};
 use std::cell::Cell;

@@ -2,11 +2,14 @@
 
 use super::comparison::Introduction;
 use super::founders::{Identity, Process, member_hash};
-use crate::keys::reserved::is_reserved;
-use rumormill_core::hash::part;
-use rumormill_core::{Address, Engine, LinkId, Member, NodeId, Store, Writer};
+use crate::engine::Engine;
+use crate::hash::part;
+use crate::id::{Address, LinkId, NodeId, Writer};
+use crate::membership::Member;
+use crate::state::State;
+use crate::store::Store;
+use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
-use std::io;
 
 /// Maximum number of remembered members. Every commit writes the list.
 const MEMBERS_MAX: usize = 64;
@@ -28,7 +31,7 @@ struct Record {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct OwnIdentity {
+pub struct OwnIdentity {
     record: Record,
     /// The record that the store contains.
     saved: Record,
@@ -36,24 +39,15 @@ pub(crate) struct OwnIdentity {
     started_without_record: bool,
 }
 
-/// Fails if a store's cluster record is neither empty nor valid. Without its identity, a node would accept any cluster.
-pub(crate) fn check_stored_identity(record: &[u8]) -> io::Result<()> {
-    if record.is_empty() {
-        return Ok(());
-    }
-    match serde_json::from_slice::<Record>(record) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(io::Error::other(format!(
-            "failed to read the identity of the cluster: {error}; run the version that wrote the data, or move the data away so \
-             that the node fetches its state from its peers"
-        ))),
-    }
-}
-
 impl OwnIdentity {
-    /// Loads the identity of a store that has passed [`check_stored_identity`].
-    pub(crate) fn load(engine: &mut Engine<Store>) -> Self {
-        let stored: Option<Record> = serde_json::from_slice(engine.state().cluster_record()).ok();
+    /// Fails if `record` is not the result of [`encode`](Self::encode).
+    pub fn check_record(record: &[u8]) -> serde_json::Result<()> {
+        serde_json::from_slice::<Record>(record).map(drop)
+    }
+
+    /// Loads a record that is empty, or has passed [`check_record`](Self::check_record).
+    pub fn load(record: &[u8], engine: &mut Engine<impl State>) -> Self {
+        let stored: Option<Record> = serde_json::from_slice(record).ok();
         let started_without_record = stored.is_none();
         let saved = stored.unwrap_or_default();
         let mut own = Self { record: saved.clone(), saved, started_without_record };
@@ -66,16 +60,16 @@ impl OwnIdentity {
         own
     }
 
-    pub(crate) fn get(&self) -> &Identity {
+    pub fn get(&self) -> &Identity {
         &self.record.identity
     }
 
-    pub(crate) fn is_newcomer(&self) -> bool {
+    pub fn is_newcomer(&self) -> bool {
         self.record.is_newcomer
     }
 
     /// Lets a node that has received no data of its adopted cluster adopt another one.
-    pub(crate) fn revoke_adoption(&mut self) {
+    pub fn revoke_adoption(&mut self) {
         if self.record.is_newcomer {
             self.record.is_newcomer = false;
             self.record.identity.is_established = false;
@@ -83,13 +77,12 @@ impl OwnIdentity {
     }
 
     /// Applies the changes of the store and of the seeds.
-    pub(crate) fn refresh(&mut self, engine: &mut Engine<Store>) {
+    pub fn refresh(&mut self, engine: &mut Engine<impl State>) {
         if !self.get().is_established && !self.may_find_cluster(engine) && has_client_data(engine.state()) {
             self.establish(engine);
         }
         if self.record.is_newcomer {
-            let store = engine.state();
-            self.record.is_newcomer = store.seen_writers().all(|writer| writer == store.writer());
+            self.record.is_newcomer = has_only_own_writes(engine);
         }
         if !self.record.awaited_seeds.is_empty() {
             let unanswered = engine.unanswered_seeds();
@@ -99,43 +92,47 @@ impl OwnIdentity {
     }
 
     /// Declares that the seeds which have not responded have no other cluster. They are still accepted if they return.
-    pub(crate) fn give_up_on_seeds(&mut self, engine: &Engine<Store>) {
+    pub fn give_up_on_seeds(&mut self, engine: &Engine<impl State>) {
         if !self.get().is_established {
             self.record.awaited_seeds = engine.unanswered_seeds();
         }
     }
 
     /// Returns `true` if this node's writes may be meant for the cluster of a seed.
-    fn may_find_cluster(&self, engine: &Engine<Store>) -> bool {
+    fn may_find_cluster(&self, engine: &Engine<impl State>) -> bool {
         let awaited = &self.record.awaited_seeds;
         let has_given_up = !awaited.is_empty() && engine.unanswered_seeds() == *awaited;
         !has_given_up && engine.may_find_cluster_at_seeds()
     }
 
     /// Passes the record to the store. Call this before each save of the store.
-    pub(crate) fn save(&mut self, engine: &mut Engine<Store>) {
+    pub fn save(&mut self, engine: &mut Engine<Store>) {
         self.refresh(engine);
         // Data without a record would look like that of an earlier release.
         let lacks_record = engine.state().cluster_record().is_empty() && !engine.state().is_empty();
         if lacks_record || self.record != self.saved {
-            engine.set_cluster_record(serde_json::to_vec(&self.record).expect("a record always encodes"));
+            engine.set_cluster_record(self.encode());
             self.saved.clone_from(&self.record);
         }
     }
 
-    pub(crate) fn on_member(&mut self, id: &NodeId, engine: &Engine<Store>) {
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.record).expect("a record always encodes")
+    }
+
+    pub fn on_member(&mut self, id: &NodeId, engine: &Engine<impl State>) {
         if let Some(process) = engine.members().member(id).and_then(|member| peer_process(member, engine)) {
             self.remember(process);
         }
     }
 
-    pub(crate) fn introduction(
+    pub fn introduction(
         &self,
         link: LinkId,
         recognises_receiver: Option<bool>,
-        engine: &Engine<Store>,
+        engine: &Engine<impl State>,
     ) -> Introduction {
-        let mut writers: Vec<&Writer> = engine.state().seen_writers().collect();
+        let mut writers = all_writers(engine.state());
         writers.sort_by_key(|writer| writer.generation);
         Introduction {
             identity: self.get().clone(),
@@ -149,16 +146,17 @@ impl OwnIdentity {
     }
 
     /// Returns `true` if the peer on `link` belongs to this node's cluster, although the two have no founder in common.
-    pub(crate) fn recognises(
+    pub fn recognises(
         &self,
         link: LinkId,
         peer: &NodeId,
         theirs: &Introduction,
-        engine: &Engine<Store>,
+        engine: &Engine<impl State>,
     ) -> bool {
         // The nodes of a cluster that an earlier release has formed establish their identities separately.
-        let shares_writes =
-            engine.state().seen_writers().any(|writer| theirs.oldest_writers.contains(&writer_hash(writer)));
+        let shares_writes = all_writers(engine.state())
+            .into_iter()
+            .any(|writer| theirs.oldest_writers.contains(&writer_hash(writer)));
         let mut addresses = theirs.address.iter().chain(engine.dialled_seed(link));
         let is_expected = addresses.any(|address| {
             self.record.awaited_seeds.contains(address)
@@ -168,7 +166,7 @@ impl OwnIdentity {
     }
 
     /// Combines the identity with that of an accepted peer.
-    pub(crate) fn adopt(&mut self, introduction: &Introduction, engine: &mut Engine<Store>) {
+    pub fn adopt(&mut self, introduction: &Introduction, engine: &mut Engine<impl State>) {
         let theirs = &introduction.identity;
         let Record { identity, awaited_seeds, is_newcomer, .. } = &mut self.record;
         let is_own_cluster = identity.overlaps(theirs) || introduction.awaits_receiver;
@@ -219,7 +217,7 @@ impl OwnIdentity {
         }
     }
 
-    pub(crate) fn establish(&mut self, engine: &Engine<Store>) {
+    pub fn establish(&mut self, engine: &Engine<impl State>) {
         let identity = &mut self.record.identity;
         if identity.founders.is_empty() {
             identity.founders.insert(own_process(engine));
@@ -228,7 +226,7 @@ impl OwnIdentity {
     }
 
     /// Returns `true` if a member of this cluster has founded the peer's, as one does that restarts without data or seeds.
-    fn knows_founder(&self, peer: &NodeId, theirs: &Introduction, engine: &Engine<Store>) -> bool {
+    fn knows_founder(&self, peer: &NodeId, theirs: &Introduction, engine: &Engine<impl State>) -> bool {
         let peer_hash = member_hash(peer, theirs.address.as_ref());
         let listed = engine.members().iter().filter_map(|member| peer_process(member, engine));
         let mut known = listed.chain(self.record.members.iter().copied());
@@ -243,17 +241,27 @@ impl OwnIdentity {
     }
 }
 
-/// Returns `true` if the store has a key that a client has written.
-fn has_client_data(store: &Store) -> bool {
-    store.iter().any(|entry| !is_reserved(entry.key.as_str()))
+fn has_client_data(state: &impl State) -> bool {
+    state.extras().map_or_else(|| !state.writers().is_empty(), |extras| extras.has_client_data())
 }
 
-fn own_process(engine: &Engine<Store>) -> Process {
+fn all_writers(state: &impl State) -> Vec<&Writer> {
+    state.extras().map_or_else(|| state.writers(), |extras| extras.all_writers())
+}
+
+fn has_only_own_writes(engine: &Engine<impl State>) -> bool {
+    match engine.state().extras() {
+        Some(extras) => extras.has_only_own_writes(),
+        None => engine.state().writers().iter().all(|writer| writer.node == *engine.id()),
+    }
+}
+
+fn own_process(engine: &Engine<impl State>) -> Process {
     Process::new(engine.id(), engine.config().address.as_ref(), engine.config().generation)
 }
 
 /// Returns `None` for this node, and for a member without an address, whose name alone proves nothing.
-fn peer_process(member: &Member, engine: &Engine<Store>) -> Option<Process> {
+fn peer_process(member: &Member, engine: &Engine<impl State>) -> Option<Process> {
     let address = member.address.as_ref().filter(|_| member.id != *engine.id())?;
     Some(Process::new(&member.id, Some(address), member.generation))
 }
@@ -265,13 +273,6 @@ fn writer_hash(writer: &Writer) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn unreadable_identity_is_an_error_and_not_an_absent_one() {
-        assert!(check_stored_identity(b"").is_ok());
-        let error = check_stored_identity(br#"{"identity": "of a later version"}"#).unwrap_err();
-        assert!(error.to_string().starts_with("failed to read the identity of the cluster"), "{error}");
-    }
 
     #[test]
     fn record_of_0_8_0_is_read() {

@@ -1,9 +1,9 @@
 //! A cluster's identity, and the rules by which two identities are combined.
 
-use rumormill_core::hash::{chain, part};
-use rumormill_core::{Address, Generation, NodeId};
+use crate::hash::{chain, part};
+use crate::id::{Address, Generation, NodeId};
+use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// Maximum number of founders of a cluster without data. Each change is sent on all links, so later nodes must cause none.
 const INITIAL_FOUNDERS_MAX: usize = 8;
@@ -33,7 +33,7 @@ pub(super) fn member_hash(node: &NodeId, address: Option<&Address>) -> u32 {
 
 /// The JSON of an identity is part of the wire protocol and of the data directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Identity {
+pub struct Identity {
     /// Empty until the node has met a peer or is established.
     pub(super) founders: BTreeSet<Process>,
     /// Whether the cluster has had data of its own.
@@ -41,12 +41,12 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+    pub fn overlaps(&self, other: &Self) -> bool {
         !self.founders.is_disjoint(&other.founders)
     }
 
     /// Returns the hash that a handshake carries. It is 0 only without founders.
-    pub(crate) fn fingerprint(&self) -> u32 {
+    pub fn fingerprint(&self) -> u32 {
         if self.founders.is_empty() {
             return 0;
         }

@@ -3,19 +3,15 @@
 //! Only one of the two nodes may have evidence that they belong together, so a refusal needs the verdicts of both.
 
 use super::founders::Identity;
-use rumormill_core::{Address, Instant, NodeId};
+use crate::id::Address;
+use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
-use std::fmt;
-
-/// The reason with which a node closes its link to another cluster.
-pub const REFUSAL_REASON: &str =
-    "the nodes belong to different clusters that both have data; see `rumormill status`";
 
 /// A node's description of its cluster. The JSON is part of the wire protocol.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Introduction {
-    pub(crate) identity: Identity,
-    pub(crate) address: Option<Address>,
+pub struct Introduction {
+    pub identity: Identity,
+    pub address: Option<Address>,
     /// The hashes of the oldest writers in the sender's store.
     pub(super) oldest_writers: Vec<u64>,
     /// Whether the receiver is a seed for which the sender has been waiting since before its identity was established.
@@ -25,7 +21,7 @@ pub(crate) struct Introduction {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Relation {
+pub enum Relation {
     /// The nodes belong to one cluster, or one of them can adopt the other's.
     Compatible,
     /// A verdict is missing.
@@ -34,7 +30,7 @@ pub(crate) enum Relation {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Comparison {
+pub struct Comparison {
     /// `None` until the peer's identity is known.
     peer: Option<Identity>,
     verdict: Option<bool>,
@@ -45,23 +41,23 @@ pub(crate) struct Comparison {
 
 impl Comparison {
     /// Begins a comparison with a handshake. Members of one cluster normally have equal fingerprints, and need no introductions.
-    pub(crate) fn new(peer_fingerprint: u32, own: &Identity) -> Self {
+    pub fn new(peer_fingerprint: u32, own: &Identity) -> Self {
         let fingerprint = own.fingerprint();
         let peer = (peer_fingerprint == fingerprint).then(|| own.clone());
         Self { peer, sent_fingerprint: fingerprint, ..Self::default() }
     }
 
-    pub(crate) fn on_introduction(&mut self, theirs: &Introduction) {
+    pub fn on_introduction(&mut self, theirs: &Introduction) {
         self.peer = Some(theirs.identity.clone());
     }
 
     /// Returns `true` if the link may carry data and members.
-    pub(crate) fn is_agreed(&self, own: &Identity) -> bool {
+    pub fn is_agreed(&self, own: &Identity) -> bool {
         self.peer.as_ref().is_some_and(|peer| peer.overlaps(own))
     }
 
     /// Returns the relation to the peer. `recognises` returns this node's verdict, if one is needed.
-    pub(crate) fn judge(
+    pub fn judge(
         &mut self,
         own: &Identity,
         theirs: &Introduction,
@@ -80,42 +76,14 @@ impl Comparison {
     }
 
     /// Returns `true` if the identity or the verdict has changed since it was last sent.
-    pub(crate) fn has_unsent_change(&self, own: &Identity) -> bool {
+    pub fn has_unsent_change(&self, own: &Identity) -> bool {
         self.sent_fingerprint != own.fingerprint() || self.sent_verdict != self.verdict
     }
 
     /// Records that an introduction is being sent, and returns the verdict for it.
-    pub(crate) fn on_send(&mut self, own: &Identity) -> Option<bool> {
+    pub fn on_send(&mut self, own: &Identity) -> Option<bool> {
         self.sent_fingerprint = own.fingerprint();
         self.sent_verdict = self.verdict;
         self.verdict
-    }
-}
-
-/// A peer that this node has refused, because it belongs to another cluster. The text names the remedies.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
-    pub peer: NodeId,
-    /// `None` for an outbound-only node.
-    pub address: Option<Address>,
-}
-
-#[derive(Debug)]
-pub(crate) struct LatestRefusal {
-    pub(crate) refusal: Refusal,
-    /// The identity of the refused peer.
-    pub(crate) identity: Identity,
-    pub(crate) at: Instant,
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let address = self.address.as_ref().map_or("outbound-only", Address::as_str);
-        write!(
-            f,
-            "{} ({address}) belongs to another cluster, and both clusters have data; correct the join address, or restart the \
-             misplaced node with an empty data directory (its log names the path), or merge the clusters with `rumormill join URL --merge`",
-            self.peer
-        )
     }
 }
