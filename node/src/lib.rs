@@ -82,24 +82,22 @@ pub mod trust;
 #[doc(hidden)]
 pub mod leaf_uplink;
 #[doc(hidden)]
-pub mod text;
-#[doc(hidden)]
 pub mod suggest;
 mod read;
 mod runtime;
-mod net;
 mod observability;
-mod clock;
 mod os;
 mod tools;
 
 // The binary and the tests use these modules.
 #[doc(hidden)]
-pub use net::address;
+pub use os::{atomic_file, mountinfo};
 #[doc(hidden)]
-pub use os::{atomic_file, mountinfo, rlimit};
+pub use rumormill_api::prefix;
 #[doc(hidden)]
-pub use rumormill_agent::keys::prefix;
+pub use rumormill_replica::os::rlimit;
+#[doc(hidden)]
+pub use rumormill_replica::{net::address, text};
 #[doc(hidden)]
 pub use runtime::events;
 #[doc(hidden)]
@@ -112,18 +110,18 @@ pub use handle::{
     ClusterKeyError, ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError,
 };
 pub use http::{HostName, InvalidOrigin, Origin};
-pub use net::address::{InvalidAddress, OutOfReach, join_address};
-pub use net::connector::{Connector, InvalidCaFile};
-#[doc(hidden)]
-pub use net::faults::Faults;
-pub use net::proxy::{InvalidProxy, Proxy};
 pub use rate_limit::{RateLimit, RateLimitError};
 pub use rumormill_agent::NotReady;
 pub use rumormill_agent::services::shards::Shards;
 pub use rumormill_agent::tasks::rate_limit::RateDecision;
 pub use rumormill_core::merge::{Merge, MergeError};
+pub use rumormill_replica::driver::ExitReason;
+pub use rumormill_replica::net::address::{InvalidAddress, OutOfReach, join_address};
+pub use rumormill_replica::net::connector::{Connector, InvalidCaFile};
+#[doc(hidden)]
+pub use rumormill_replica::net::faults::Faults;
+pub use rumormill_replica::net::proxy::{InvalidProxy, Proxy};
 pub use runtime::disk::FlushError;
-pub use runtime::driver::ExitReason;
 pub use services::{InstanceError, PublishError, Registered};
 pub use typed::{Shared, ValueError, Watched};
 pub use watch::{MemberEvents, Watch};

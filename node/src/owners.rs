@@ -4,9 +4,9 @@
 //! nodes with different member lists compute different owners.
 
 use crate::cluster::Updates;
-use crate::handle::{NodeHandle, Stopped};
-use rumormill_agent::keys::convert;
-use rumormill_api::MemberView;
+use crate::handle::NodeHandle;
+use rumormill_api::stopped::Stopped;
+use rumormill_api::{MemberView, views};
 use rumormill_core::{NodeId, Status};
 use std::cmp::Reverse;
 use xxhash_rust::xxh3::xxh3_64;
@@ -30,7 +30,7 @@ impl NodeHandle {
     pub async fn watch_owners(&self, key: &str, count: usize) -> Result<Updates<Vec<NodeId>>, Stopped> {
         let key = key.to_owned();
         self.membership_updates(move |driver| {
-            owners(&key, count, &convert::members(driver.engine(), driver.now()))
+            owners(&key, count, &views::members(driver.engine(), driver.now()))
         })
         .await
     }

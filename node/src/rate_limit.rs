@@ -1,9 +1,10 @@
 //! A limit on each user's requests across the cluster.
 
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::runtime::rate_limits::{RATE_LIMITS_MAX, SharedTable};
 use ring::digest::{SHA256, digest};
 use rumormill_agent::tasks::rate_limit::{RateDecision, UserHash};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 use std::fmt;
 use std::sync::Arc;

@@ -1,10 +1,11 @@
 //! Follows the assignment of shards to the instances of a service.
 
 use crate::cluster::Updates;
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::typed::{Publisher, Watched};
 use rumormill_agent::services::shards::{Shards, assign_shards, eligible_instances};
 use rumormill_api::Catalog;
+use rumormill_api::stopped::Stopped;
 use std::sync::Arc;
 
 impl NodeHandle {

@@ -3,14 +3,14 @@
 //! A slow subscriber never blocks the node. It may miss intermediate states, but always receives the latest
 //! one. The subscriptions themselves are implemented in `events`.
 
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::observability::subscription::Subscription;
 use crate::read::{ScopedReader, WatchFeed};
 use crate::runtime::events::WatchFrom;
 use futures_util::Stream;
 use rumormill_agent::keys::convert::to_entry_view;
-use rumormill_api::exact;
-use rumormill_api::{MemberEvent, WatchEvent};
+use rumormill_api::stopped::Stopped;
+use rumormill_api::{MemberEvent, WatchEvent, exact};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};

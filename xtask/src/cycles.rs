@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The crates, or modules of crates, in which even single files must not form a cycle.
-const CHECKED_BY_FILE: [(&str, &[&str]); 11] = [
+const CHECKED_BY_FILE: [(&str, &[&str]); 12] = [
     ("crates/agent/src", &[]),
     ("crates/api/src", &[]),
     ("crates/demo/src", &[]),
+    ("crates/replica/src", &[]),
     ("crates/sim/src", &["product"]),
     ("node/src", &[]),
     ("node/src/bin/rumormill", &[]),

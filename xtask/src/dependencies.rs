@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 14] = [
+const ALLOWED: [(&str, &[&str]); 15] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
@@ -19,6 +19,9 @@ const ALLOWED: [(&str, &[&str]); 14] = [
     ("rumormill-demo", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
     // Contains only static files.
     ("rumormill-page", &[]),
+    // A program with its own state must compile neither the agent nor the disk. The tests enable features through a dependency on
+    // the package itself.
+    ("rumormill-replica", &["rumormill-replica", "rumormill-core", "rumormill-api", "rumormill-page"]),
     // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The tests enable a feature through a
     // dependency on the node itself. The node must not depend on `web`.
     (
@@ -31,7 +34,7 @@ const ALLOWED: [(&str, &[&str]); 14] = [
             "rumormill-rollout",
             "rumormill-agent",
             "rumormill-sim",
-            "rumormill-page",
+            "rumormill-replica",
             "rumormill-testkit",
         ],
     ),
@@ -42,7 +45,10 @@ const ALLOWED: [(&str, &[&str]); 14] = [
         &["rumormill-core", "rumormill-rollout", "rumormill-api", "rumormill-sim", "rumormill-demo"],
     ),
     // Tests the binary and the dashboard as black boxes. A dependency on `node` would compile it twice.
-    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-testkit"]),
+    (
+        "rumormill-e2e",
+        &["rumormill-core", "rumormill-api", "rumormill-replica", "rumormill-sim", "rumormill-testkit"],
+    ),
     // Runs any version of the binary, so it must not depend on `node`.
     ("rumormill-testkit", &["rumormill-core", "rumormill-api"]),
     ("xtask", &[]),

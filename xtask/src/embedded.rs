@@ -49,8 +49,10 @@ package."*".debug-assertions = false
 
 pub(crate) fn check(project: &Project) -> Result<()> {
     // The features that the dependent enables could hide a missing one.
-    let library = ["--package", "rumormill-node", "--lib", "--no-default-features"];
-    process::run(project.cargo().args(["check", "--quiet", "--locked"]).args(library))?;
+    for package in ["rumormill-node", "rumormill-replica"] {
+        let library = ["--package", package, "--lib", "--no-default-features"];
+        process::run(project.cargo().args(["check", "--quiet", "--locked"]).args(library))?;
+    }
 
     let directory = project.target().join("dependent");
     write_dependent(project.root(), &directory)?;

@@ -126,3 +126,18 @@ fn manual_lists_every_page_and_stays_short() {
         links(guide).iter().map(|page| word_count(&fs::read_to_string(docs.join(page)).unwrap())).sum();
     assert!(guide_words <= GUIDE_WORDS_MAX, "the guide has {guide_words} words");
 }
+
+#[test]
+fn guide_to_own_state_quotes_compiled_code() {
+    let project = Project::find().unwrap();
+    let read = |path: &str| fs::read_to_string(project.root().join(path)).unwrap();
+    let code = |text: &str| text.replace("///", "").split_whitespace().collect::<String>();
+    let sources = ["examples/bloom/filter.rs", "examples/bloom/main.rs", "src/replica/builder.rs"];
+    let compiled: String = sources.map(|source| code(&read(&format!("crates/replica/{source}")))).concat();
+    let page = read("docs/embed/own-state.md");
+    let blocks: Vec<&str> = page.split("```").filter_map(|block| block.strip_prefix("rust\n")).collect();
+    assert!(!blocks.is_empty());
+    for part in blocks.iter().flat_map(|block| block.split("\n\n")) {
+        assert!(compiled.contains(&code(part)), "this code of the guide is not compiled:\n{part}");
+    }
+}

@@ -17,8 +17,8 @@ pub(crate) const E2E_TARGETS: [&str; 5] =
     ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=screenshots"];
 
 /// The packages whose second tier reuses the build of `cargo test`, because another build would take longer than it saves.
-const UNOPTIMIZED_PACKAGES: [&str; 4] =
-    ["rumormill-agent", "rumormill-api", "rumormill-node", "rumormill-page"];
+const UNOPTIMIZED_PACKAGES: [&str; 5] =
+    ["rumormill-agent", "rumormill-api", "rumormill-node", "rumormill-page", "rumormill-replica"];
 
 /// A compiled test program. It is started directly, because cargo would wait for the build lock.
 pub(crate) struct TestProgram {

@@ -230,7 +230,7 @@ fn copy_project(project: &Project) -> Result<PathBuf> {
         }
         contents.insert(file.to_owned(), bytes);
     }
-    inline::inline_agent(&mut contents)?;
+    inline::inline_reexports(&mut contents)?;
     let mut written = HashSet::new();
     for (file, bytes) in contents {
         write_if_changed(&copy.join(&file), &bytes)?;
@@ -318,7 +318,7 @@ fn api_baseline(source: &Path) -> Result<PathBuf> {
         let name = file.strip_prefix(source)?.to_string_lossy().replace('\\', "/");
         contents.insert(name, fs::read(&file)?);
     }
-    inline::inline_agent(&mut contents)?;
+    inline::inline_reexports(&mut contents)?;
     let baseline = source.with_file_name("baseline");
     for (file, bytes) in contents {
         write_if_changed(&baseline.join(file), &bytes)?;

@@ -10,7 +10,7 @@ use crate::store::Store;
 use crate::sync::Repairs;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{CloseReason, Hello};
+use crate::wire::{CloseCode, CloseReason, Hello};
 use alloc::vec::Vec;
 
 /// The values that the engine shares with the driver's guard. A handshake announces the first two, unless they are `None`.
@@ -61,6 +61,10 @@ impl<S: State> Engine<S> {
 
     pub(crate) fn set_has_synchronised(&mut self, has_synchronised: bool) {
         self.first_sync.has_synchronised = has_synchronised;
+    }
+
+    pub(crate) fn count_closed_link(&mut self, code: CloseCode) {
+        self.stats.count_closed(code);
     }
 
     /// Returns the seed to which this node has dialled the link.

@@ -24,7 +24,7 @@
 // | `replication` | `acks`; `readiness` after the first sync; `divergence` that repair cannot fix; `grown_batches` on fast links; `comparison_pause` and `digest_patches`, which reduce the digests of outbound-only nodes |
 // | `connections` | `congestion` and receipts; `dead_links`; `outbound_only` nodes and their `hub` |
 // | reporting | `event`, `notice`, `stats`, `status`, `introspection` |
-// | here | `settings` and seeds; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the guards; the store's `state_extras`; the `preview` of a future version; `instantiate`, which shortens debug builds |
+// | here | `settings` and seeds; `seed_names`; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the guards; the store's `state_extras`; the `preview` of a future version; `instantiate`, which shortens debug builds |
 //
 // `base::role` lists what each kind of peer may do.
 
@@ -46,6 +46,8 @@ mod random_gossip;
 mod receive;
 mod rounds;
 mod save;
+#[doc(hidden)]
+pub mod seed_names;
 mod send;
 mod settings;
 mod state_extras;

@@ -283,6 +283,7 @@ impl<S: State> GuardedEngine<S> {
         self.links.remove(&id);
         let pause = if refusal.code == CloseCode::Idle { Duration::ZERO } else { REFUSED_PAUSE };
         self.engine.release_link(id, refusal.clone(), pause, now);
+        self.engine.count_closed_link(refusal.code);
         self.outputs.push_back(Output::Close { link: id, refusal });
     }
 }

@@ -141,6 +141,11 @@ impl Member {
         self.is_client() && self.metadata.tags.contains_key(OUTBOUND_ONLY_TAG)
     }
 
+    /// Returns `true` if the member is a browser tab, which submits only its own writes.
+    pub fn is_browser_client(&self) -> bool {
+        self.role() == PeerRole::BrowserClient
+    }
+
     /// Returns the role that the record implies.
     pub(crate) fn role(&self) -> PeerRole {
         if !self.is_client() {

@@ -94,7 +94,7 @@ use crate::base::shared::Shared;
 use crate::hash::{StateHash, part};
 use crate::id::{Generation, NodeId, Writer};
 use crate::state::hlc::{AHEAD_MAX, Hlc};
-use crate::state::{self, Change, State};
+use crate::state::{self, Change};
 use crate::time::{Duration, Instant};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,8 @@
 //! The errors of requests that concern no single feature.
 
 use rumormill_api::SyncView;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::ForgetError;
-
-/// The node has stopped. The operation had no effect.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the node has stopped")]
-pub struct Stopped;
 
 /// An operation needs a complete store, and the node has not received its missing data within a few seconds.
 #[non_exhaustive]

@@ -31,7 +31,7 @@ pub use agent::fleet::revisions::RevisionError;
 pub use agent::{
     Agent, AgentConfig, CheckReport, NotComplete, Output, Recovered, Savers, UncommittedChanges,
 };
-pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
+pub use error::{FlushError, ForgetNodeError, NotReady, WriteFileError};
 
 /// The target of the agent's log messages. The documented filter `rumormill_node=debug` must select them.
 const LOG_TARGET: &str = "rumormill_node::agent";

@@ -338,6 +338,11 @@ pub struct Problem {
     /// If a prefix rollback was refused, the earliest later time that the node accepts, in the same unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub later_us: Option<u64>,
+    /// Whether a client can sign in only with a link from the application, as on a node from `rumormill-replica`.
+    #[doc(hidden)]
+    #[cfg_attr(feature = "openapi", schema(ignore))]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_link: bool,
 }
 
 impl Problem {
@@ -352,6 +357,7 @@ impl Problem {
             sync: None,
             reason: None,
             cluster: None,
+            needs_link: false,
             earlier_us: None,
             later_us: None,
         }

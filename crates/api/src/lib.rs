@@ -9,6 +9,8 @@
 
 pub mod http;
 #[doc(hidden)]
+pub mod access;
+#[doc(hidden)]
 pub mod causes;
 pub mod cluster;
 #[doc(hidden)]
@@ -42,6 +44,12 @@ pub mod room;
 pub mod sample;
 #[doc(hidden)]
 pub mod shell;
+#[doc(hidden)]
+pub mod prefix;
+#[doc(hidden)]
+pub mod stopped;
+#[doc(hidden)]
+pub mod views;
 mod json;
 mod status;
 mod sync;

@@ -2,7 +2,8 @@
 
 use crate::demo::gossip::DemoStatus;
 use crate::json::Json;
-use rumormill_core::{LimiterConfig, MessageKind, NodeId, Status, Strategy};
+use crate::status::StatusView;
+use rumormill_core::{Event, LimiterConfig, MessageKind, NodeId, Status, Strategy, TraceEvent, TraceRecord};
 use serde::{Deserialize, Serialize};
 
 pub use crate::facts::WriteId;
@@ -21,6 +22,9 @@ pub const INTERVAL_MS: u64 = 400;
 
 /// That interval during a flood of writes, when the nodes need their time for the writes.
 pub const FLOOD_INTERVAL_MS: u64 = 2_000;
+
+/// The path at which one node samples another.
+pub const PATH: &str = "/api/v1/trace/sample";
 
 /// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
 pub const WRITER_RANDOM_BITS: u32 = 15;
@@ -70,6 +74,22 @@ pub struct Sample {
     pub demo: Option<DemoStatus>,
 }
 
+impl Sample {
+    /// Returns the parts of a sample that a status contains.
+    pub fn new(status: &StatusView) -> Self {
+        Self {
+            strategy: status.tuning.strategy,
+            limiter: status.tuning.limiter,
+            tokens: status.totals.tokens,
+            deferred: status.totals.throttled,
+            entry: None,
+            subject_status: None,
+            activity: None,
+            demo: None,
+        }
+    }
+}
+
 /// The messages and changes of a member since the previous sample.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
@@ -85,12 +105,42 @@ pub struct Activity {
     pub changes: Vec<KeyChange>,
 }
 
+impl Activity {
+    /// Returns the messages among the `records` that follow the cursor, without changes.
+    pub fn new(records: &[TraceRecord], after: Cursor, at_us: u64) -> Self {
+        let mut cursor = after;
+        if let Some(newest) = records.last() {
+            cursor.trace_us = newest.at.as_micros();
+        }
+        let new_records = records.iter().rev().take_while(|record| record.at.as_micros() > after.trace_us);
+        let mut messages: Vec<SentMessage> =
+            new_records.filter_map(SentMessage::of).take(MESSAGES_MAX + 1).collect();
+        // The first sample finds the messages of earlier observers, which need not have been frequent.
+        let is_truncated = messages.len() > MESSAGES_MAX && after.trace_us > 0;
+        messages.truncate(MESSAGES_MAX);
+        messages.reverse();
+        Self { at_us, cursor, messages, is_truncated, changes: Vec::new() }
+    }
+}
+
 /// A trace record of a sent message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentMessage {
     pub at_us: u64,
     pub to: NodeId,
     pub kind: MessageKind,
+}
+
+impl SentMessage {
+    /// Returns the message in a record, if a sample reports it.
+    pub fn of(record: &TraceRecord) -> Option<Self> {
+        let TraceEvent::Node(Event::Sent { to: Some(to), kind, .. }) = &record.event else { return None };
+        // The traffic that dashboards cause would make an idle cluster look busy.
+        if kind.is_for_observers() {
+            return None;
+        }
+        Some(Self { at_us: record.at.as_micros(), to: to.clone(), kind: *kind })
+    }
 }
 
 /// A fact about a change of the key.
@@ -103,7 +153,7 @@ pub struct KeyChange {
     pub write: Option<WriteId>,
 }
 
-/// The entry that a read of the key returns.
+/// The entry that a read of the key returns. For an application's own state, it is the text and the hash of the whole state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SampledEntry {
     pub value: SampledValue,
@@ -111,6 +161,9 @@ pub struct SampledEntry {
     pub version: String,
     /// The timestamp of a register's write, in microseconds since the Unix epoch.
     pub stamp_us: Option<u64>,
+    /// The number of writes that an application's own state has seen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writes: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -94,6 +94,11 @@ pub struct StatusView {
     /// The misconfigurations that the node has noticed, each with its remedy. The wording can change in any version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The kind of state of a node from `rumormill-replica`. Such a node has no store.
+    #[doc(hidden)]
+    #[cfg_attr(feature = "openapi", schema(ignore))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_kind: Option<String>,
 }
 
 impl StatusView {
@@ -129,6 +134,7 @@ impl StatusView {
             leaves: None,
             uplink: None,
             warnings: Vec::new(),
+            state_kind: None,
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use crate::network::{End, Network};
 use crate::node::{Node, address};
-use rumormill_agent::Stopped;
 use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::shop::{MACHINE_COUNT, OUTBOUND_ONLY};
 use rumormill_api::demo::stage::StageView;
 use rumormill_api::demo::{Action, ServerEvent};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::ordered::Map;
 use rumormill_core::{Address, Duration, Input, Instant, Output};
 use std::collections::VecDeque;

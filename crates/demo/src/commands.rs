@@ -6,7 +6,7 @@ use rumormill_agent::observe::{self, ClockOffsetEstimate, FactFilter, QueryError
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
-    ArrivalRequest, FactList, IncidentList, InstanceList, MemberView, MinuteList, SeenView, StatusView,
+    ArrivalRequest, FactList, IncidentList, InstanceList, MemberView, MinuteList, SeenView, StatusView, views,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{TraceRecord, Writer};
@@ -108,7 +108,7 @@ impl QuerySource for QueriedMember {
     }
 
     async fn members(&self) -> Result<Vec<MemberView>, QueryError> {
-        Ok(self.node.call_agent(|agent, now| convert::members(agent.engine(), now))?)
+        Ok(self.node.call_agent(|agent, now| views::members(agent.engine(), now))?)
     }
 
     async fn services(&self) -> Result<InstanceList, QueryError> {

@@ -7,8 +7,9 @@ use rumormill_agent::keys::write::{ChangeError, Condition, ValidatedChange, to_e
 use rumormill_agent::observe::{QueryError, member_address};
 use rumormill_agent::request::{Request, Session, WriteKey};
 use rumormill_agent::services::InstanceError;
-use rumormill_agent::{Agent, FlushError, Stopped};
+use rumormill_agent::{Agent, FlushError};
 use rumormill_api::demo::shop::{MACHINE_COUNT, machine_index};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, NodeId, Store};
 use std::future::poll_fn;

@@ -4,7 +4,7 @@ use crate::text::encode;
 use rumormill_agent::keys::convert;
 use rumormill_agent::observe::facts_after;
 use rumormill_api::exact::ServerMessage;
-use rumormill_api::{Gone, StatusView};
+use rumormill_api::{Gone, StatusView, views};
 use rumormill_core::ordered::Set;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Instant, Kind, Store, TraceEvent, TraceRecord};
@@ -23,7 +23,7 @@ impl Observer {
         let snapshot = ServerMessage::Snapshot {
             at_us: status.at_us,
             status: Box::new(status),
-            members: convert::members(engine, now),
+            members: views::members(engine, now),
             entries: store
                 .iter()
                 .map(|entry| convert::entry_from_reading(&entry.key, &entry.reading))
@@ -50,7 +50,7 @@ impl Observer {
                 None => gone.push(Gone { key: key.to_string(), kind }),
             }
         }
-        let members = convert::members(engine, now);
+        let members = views::members(engine, now);
         let update =
             ServerMessage::Update { at_us: status.at_us, status: Box::new(status), members, entries, gone };
         let mut frames =

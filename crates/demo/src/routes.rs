@@ -4,11 +4,11 @@ use crate::actions;
 use crate::handle::{Failure, NodeHandle, until};
 use crate::text::encode;
 use percent_encoding::percent_decode_str;
-use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_agent::request::{
     AbortRollout, Forget, Leave, RollBackKey, RollBackPrefix, StartRollout, require_ready,
 };
+use rumormill_api::access::Scope;
 use rumormill_api::demo::gossip::ActionArguments;
 use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_core::store::Key;

@@ -2,18 +2,18 @@
 
 use crate::handle::{Failure, NodeHandle, SharedCluster, until};
 use crate::text::node_id;
-use rumormill_agent::Stopped;
 use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId};
 use rumormill_agent::keys::convert;
-use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::request::{Publish, Session};
 use rumormill_agent::services::MonitorOwner;
 use rumormill_agent::services::network_checks::{CheckTracker, Outcome, Schedule};
+use rumormill_api::access::Scope;
 use rumormill_api::demo::shop::{
     CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE, apply_response, new_consumer, render_home_page,
 };
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 use rumormill_core::{Health, Service};
 use std::time::Duration;

@@ -60,7 +60,7 @@ fn is_connected(engine: &Engine<Store>) -> bool {
 }
 
 fn is_other_node(member: &Member, engine: &Engine<Store>) -> bool {
-    member.id != *engine.id() && (member.address.is_some() || member.is_outbound_only())
+    member.id != *engine.id() && !member.is_browser_client()
 }
 
 fn other_nodes(engine: &Engine<Store>) -> impl Iterator<Item = &Member> {

@@ -2,26 +2,18 @@
 
 use super::error::StartError;
 use super::network::Location;
-use super::settings::{
-    DEFAULT_CLUSTER, DEFAULT_ZONE_TAG, NodeBuilder, RATE_LIMIT_USERS_MAX, STORE_BYTES_MAX,
-};
+use super::settings::{NodeBuilder, RATE_LIMIT_USERS_MAX, STORE_BYTES_MAX};
 use super::storage::{DataFiles, Storage};
 use crate::checks::policy::CheckPolicy;
-use crate::clock::Clock;
 use crate::handle::{DemoKnowledge, NodeHandle, NodeShared};
-use crate::net::address::is_tunnel;
-use crate::net::link::LinkOpener;
-use crate::observability::log;
-use crate::os::{cgroup, rlimit};
+use crate::observability::log::misconfigured;
+use crate::os::cgroup;
 use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
 use crate::runtime::commit_task::CommitTask;
-use crate::runtime::driver::Driver;
 use crate::runtime::events::EventHub;
 use crate::runtime::logic::NodeLogic;
-use crate::runtime::scheduling::Scheduling;
 use crate::runtime::uplink::UplinkTask;
 use crate::runtime::{check_runner, mark_writer};
-use crate::trust::KeyProofs;
 use crate::trust::leaf::FleetKeys;
 use rumormill_agent::cluster::misconfiguration::{check_address, check_listener};
 use rumormill_agent::fleet::RolloutStartMarks;
@@ -29,26 +21,25 @@ use rumormill_agent::keys::capacity::default_memory_max;
 use rumormill_agent::keys::write::{member_generation, to_engine_duration};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig};
-use rumormill_api::Protection;
 use rumormill_core::engine::OUTBOUND_PEERS_MAX;
 use rumormill_core::{Address, Engine, EngineConfig, Instant, Store, TraceEvent};
+use rumormill_replica::clock::Clock;
+use rumormill_replica::driver::{Driver, Environment};
+use rumormill_replica::log;
+use rumormill_replica::net::address::is_tunnel;
+use rumormill_replica::os::rlimit;
+use rumormill_replica::start::location::warn_if_unprotected;
+use rumormill_replica::start::{DEFAULT_CLUSTER, DEFAULT_ZONE_TAG};
+use rumormill_replica::trust::KeyProofs;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
-use tracing::warn;
 
 /// An agent that is not running yet, with its files.
 pub(super) struct PreparedAgent {
     pub(super) agent: Agent,
     start_marks: RolloutStartMarks,
     files: Option<DataFiles>,
-}
-
-/// The parts of a node that a test cluster replaces.
-pub(crate) struct Environment {
-    pub(crate) clock: Clock,
-    pub(crate) scheduling: Scheduling,
-    pub(crate) link_opener: Option<LinkOpener>,
 }
 
 impl NodeBuilder {
@@ -62,7 +53,7 @@ impl NodeBuilder {
     ) -> Result<PreparedAgent, StartError> {
         let Storage { recovered, rejoin_addresses, files } = storage;
         let generation = member_generation(recovered.store.writer(), clock.start_unix_ms());
-        let traces_always = tracing::enabled!(target: log::TARGET, tracing::Level::DEBUG);
+        let traces_always = log::shows_messages();
         let id = recovered.store.writer().node.clone();
         let mut config = EngineConfig::new(self.cluster_name(), id.clone());
         config.address = Some(location.advertised_address.clone());
@@ -109,9 +100,7 @@ impl NodeBuilder {
         if self.accepts_peers() {
             warn_of_wrong_address(&mut agent, location);
         }
-        if location.protection == Protection::None {
-            warn!(node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
-        }
+        warn_if_unprotected(&id, location.protection);
         Ok(PreparedAgent { agent, start_marks, files })
     }
 
@@ -143,7 +132,7 @@ impl NodeBuilder {
         proofs: Option<Arc<KeyProofs>>,
         environment: Environment,
     ) -> NodeHandle {
-        let Environment { clock, scheduling, link_opener } = environment;
+        let Environment { clock, scheduling, .. } = environment;
         let PreparedAgent { mut agent, start_marks, files } = prepared;
         let now = clock.now();
         let EngineConfig { id, generation, tracing, .. } = agent.engine().config().clone();
@@ -173,10 +162,8 @@ impl NodeBuilder {
             mark_updates,
             staged_changes: Default::default(),
         };
-        let (mut driver, caller, acceptor) = Driver::new(logic, clock, self.faults.clone());
+        let (mut driver, caller, acceptor) = Driver::new(logic, environment, self.faults.clone());
         driver.proofs = proofs;
-        driver.scheduling = scheduling;
-        driver.link_opener = link_opener;
         driver.connector = self.connector.clone();
 
         let handle = NodeHandle::new(NodeShared {
@@ -197,7 +184,6 @@ impl NodeBuilder {
             unsent_responses: UnsentResponses::new(budget_bytes),
             acceptor,
             dashboard_dir: self.dashboard_dir.clone(),
-            exit_reason: driver.exit_reason.subscribe(),
             has_data: driver.logic.gate.subscribe(),
             shutdown_guards: Default::default(),
             disk,
@@ -241,10 +227,10 @@ impl NodeBuilder {
 fn warn_of_wrong_address(agent: &mut Agent, location: &Location) {
     let id = agent.engine().id().clone();
     if let Some(misconfiguration) = agent.engine().members().member(&id).and_then(check_address) {
-        log::misconfigured(&id, &misconfiguration);
+        misconfigured(&id, &misconfiguration);
     }
     if let Some(misconfiguration) = check_listener(location.local_addr, &location.advertised_address) {
-        log::misconfigured(&id, &misconfiguration);
+        misconfigured(&id, &misconfiguration);
         agent.report_misconfiguration(misconfiguration);
     }
 }

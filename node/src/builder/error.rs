@@ -1,11 +1,11 @@
 //! The reasons that a node can fail to start.
 
 use crate::http::InvalidOrigin;
-use crate::net::address::{InvalidAddress, OutOfReach};
-use crate::trust::CertificateError;
 use rumormill_core::id::InvalidName;
-use rumormill_core::{Address, ConfigError, InvalidMetadata};
+use rumormill_core::{Address, ConfigError, InvalidMetadata, NodeId};
 use rumormill_disk::OpenError;
+use rumormill_replica::net::address::{InvalidAddress, OutOfReach};
+use rumormill_replica::trust::CertificateError;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -99,4 +99,8 @@ pub enum StartError {
         /// The address of the seed.
         seed: Address,
     },
+}
+
+pub(super) fn checked_name(name: &str) -> Result<NodeId, StartError> {
+    NodeId::new(name).map_err(|source| StartError::Name { name: name.to_owned(), source })
 }

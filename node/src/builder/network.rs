@@ -1,18 +1,21 @@
 //! Binds a starting node's port, and determines its advertised address and its access rules.
 
 use super::error::StartError;
-use super::settings::{DEFAULT_LISTEN, NodeBuilder};
-use crate::http::frontend::bind;
-use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
-use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
-use crate::os::sockets::ExclusiveListener;
-use crate::trust::Keys;
+use super::settings::NodeBuilder;
+use crate::http::{HostName, Origin};
 use rumormill_agent::fleet::leaf_protocol::HEARTBEAT_INTERVAL_MAX;
 use rumormill_agent::keys::write::to_engine_duration;
 use rumormill_api::Protection;
 use rumormill_core::Address;
+use rumormill_replica::http::auth::access::AccessRules;
+use rumormill_replica::http::page::DashboardFiles;
+use rumormill_replica::net::address::{gossip_address, is_tunnel, join_address, parse_address};
+use rumormill_replica::os::sockets::ExclusiveListener;
+use rumormill_replica::start::DEFAULT_LISTEN;
+use rumormill_replica::start::location;
+use rumormill_replica::start::location::{bind, setting_that_exposes_node};
+use rumormill_replica::trust::Keys;
 use std::net::SocketAddr;
-use tracing::warn;
 
 /// The parsed settings for a node's port.
 pub(super) struct NetworkSettings {
@@ -125,41 +128,20 @@ impl NodeBuilder {
         let local = listener.local_addr().map_err(listen_error)?;
         let address = match advertise {
             Some(_) if self.outbound_only => return Err(StartError::OutboundOnlyAdvertises),
-            Some(address) => address,
-            None if self.accepts_peers() && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
-                return Err(StartError::Advertise(local));
+            None if !self.accepts_peers() => gossip_address(local),
+            advertise => {
+                location::advertised_address(local, advertise).ok_or(StartError::Advertise(local))?
             }
-            None => gossip_address(local),
         };
-        // This is not an error, because a proxy can forward the connections.
-        if local.is_ipv4() && address.host().contains(':') {
-            warn!(listen = %local, advertise = address.as_str(), "the node advertises an IPv6 address but listens only on IPv4; listen on [::] instead");
-        }
         let mut listeners = [local].into_iter().chain(adapter);
         let exposure = listeners
             .find_map(|local| setting_that_exposes_node(local, &self.allowed_origins, &self.allowed_hosts));
-        let protection = match (&self.cluster_keys, exposure) {
-            (Some(_), _) => Protection::Key,
-            (None, None) if self.insecure => Protection::Loopback,
-            (None, None) => Protection::Key,
-            (None, Some(_)) if self.insecure => Protection::None,
-            (None, Some(why)) => return Err(StartError::NoKey(why)),
-        };
+        let protection = location::protection(self.cluster_keys.is_some(), self.insecure, exposure)
+            .map_err(StartError::NoKey)?;
 
         let own = join.iter().cloned().chain([address.clone()]).chain(join_address(listen));
         let access = AccessRules::new(origins, hosts, own);
         let location = Location { local_addr: local, advertised_address: address, protection };
         Ok(BoundEndpoint { listener, location, seeds: join, access, dashboard: page })
     }
-}
-
-/// Describes the setting that makes the node reachable from other machines, if there is one.
-fn setting_that_exposes_node(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
-    if !local.ip().to_canonical().is_loopback() {
-        return Some(format!("listening on {local}"));
-    }
-    if let Some(origin) = origins.first() {
-        return Some(format!("the origin '{origin}'"));
-    }
-    hosts.first().map(|host| format!("the host '{host}'"))
 }

@@ -3,26 +3,16 @@
 use crate::checks::policy::CheckNetwork;
 use crate::http::DemoControls;
 use crate::leaf_uplink::LeafFile;
-use crate::net::connector::Connector;
-use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
 use crate::runtime::commit_task::CommitSchedule;
-use crate::runtime::discovery::Lookup;
-use crate::trust::{CertificateFiles, Keys};
-use rumormill_core::config::SeedPolicy;
-use rumormill_core::config::{AckLimit, CrashDetection};
+use rumormill_core::config::{AckLimit, CrashDetection, SeedPolicy};
 use rumormill_core::{Tags, Tuning};
+use rumormill_replica::net::connector::Connector;
+use rumormill_replica::net::faults::Faults;
+use rumormill_replica::start::discovery::Lookup;
+use rumormill_replica::trust::{CertificateFiles, Keys};
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// The default cluster name.
-pub const DEFAULT_CLUSTER: &str = "rumormill";
-
-/// The default name of the tag that holds a node's zone.
-pub const DEFAULT_ZONE_TAG: &str = "zone";
-
-/// The default listen address, which is reachable only from this machine.
-pub const DEFAULT_LISTEN: &str = "127.0.0.1:7700";
 
 /// The default limit on the total size of keys and values: 1 GiB.
 pub const STORE_BYTES_MAX: u64 = 1 << 30;
@@ -41,7 +31,7 @@ pub const HISTORY_RETENTION: std::time::Duration = std::time::Duration::from_sec
 pub struct Node;
 
 impl Node {
-    /// Returns a builder with default settings: the node joins no cluster, listens on [`DEFAULT_LISTEN`], and
+    /// Returns a builder with default settings: the node joins no cluster, listens on [`DEFAULT_LISTEN`](super::DEFAULT_LISTEN), and
     /// is named after the host and the port.
     pub fn builder() -> NodeBuilder {
         NodeBuilder::default()
@@ -133,7 +123,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets the cluster name. Nodes of other clusters are rejected. Defaults to [`DEFAULT_CLUSTER`].
+    /// Sets the cluster name. Nodes of other clusters are rejected. Defaults to [`DEFAULT_CLUSTER`](super::DEFAULT_CLUSTER).
     #[must_use]
     pub fn cluster(mut self, cluster: impl Into<String>) -> Self {
         self.cluster = Some(cluster.into());
@@ -143,7 +133,7 @@ impl NodeBuilder {
     /// Sets the address and port for gossip, the HTTP API and the dashboard. Port 0 selects a free port.
     ///
     /// An address that other machines can reach requires [cluster keys](Self::keys). Defaults to
-    /// [`DEFAULT_LISTEN`].
+    /// [`DEFAULT_LISTEN`](super::DEFAULT_LISTEN).
     #[must_use]
     pub fn listen(mut self, listen: impl Into<String>) -> Self {
         self.listen = Some(listen.into());
@@ -169,7 +159,7 @@ impl NodeBuilder {
     /// Sets the name of the [tag](Self::tag) that holds a node's zone, such as its region or data centre.
     ///
     /// A write is sent once to each other zone and then spreads within it. An empty name disables zones. All
-    /// nodes should use the same name. Defaults to [`DEFAULT_ZONE_TAG`].
+    /// nodes should use the same name. Defaults to [`DEFAULT_ZONE_TAG`](super::DEFAULT_ZONE_TAG).
     #[must_use]
     pub fn zone_tag(mut self, name: impl Into<String>) -> Self {
         self.zone_tag = Some(name.into());

@@ -1,14 +1,10 @@
 //! Starts a node of a test cluster, without a socket or a file.
 
-use super::assemble::Environment;
-use super::error::StartError;
-use super::name::checked_name;
+use super::error::{StartError, checked_name};
 use super::network::Location;
 use super::settings::NodeBuilder;
 use super::storage::{DataFiles, Storage};
-use crate::clock::{Clock, initial_writer_number};
 use crate::handle::NodeHandle;
-use crate::net::address::gossip_address;
 use crate::runtime::commit_task::StateFile;
 use rumormill_agent::Recovered;
 use rumormill_agent::files::MemoryFiles;
@@ -16,6 +12,9 @@ use rumormill_api::Protection;
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Store, Writer};
 use rumormill_disk::CommitError;
+use rumormill_replica::clock::{Clock, initial_writer_number};
+use rumormill_replica::driver::Environment;
+use rumormill_replica::net::address::gossip_address;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

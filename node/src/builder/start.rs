@@ -1,26 +1,26 @@
 //! Starts a node: validates the settings, binds the port, loads the data directory, and spawns the driver, the
 //! HTTP server and the background tasks.
 
-use super::assemble::Environment;
-use super::error::StartError;
-use super::name::{checked_name, default_name};
+use super::error::{StartError, checked_name};
 use super::network::BoundEndpoint;
-use super::process_key;
 use super::settings::NodeBuilder;
-use crate::clock::{Clock, initial_writer_number};
 #[cfg(feature = "consul")]
 use crate::consul::ConsulServer;
 use crate::handle::NodeHandle;
+use crate::http;
 use crate::http::frontend::HttpFrontend;
-use crate::http::{self, Authenticator, KeySource};
-use crate::net::address::{check_reachable_from_seeds, is_tunnel};
-use crate::runtime::discovery;
-use crate::runtime::scheduling::Scheduling;
-use crate::trust::{Certificate, CertificateError, KeyProofs};
 use prometheus::Registry;
-use rumormill_agent::tasks::seeds::report_unresolved;
 use rumormill_api::Protection;
+use rumormill_core::engine::seed_names::report_unresolved;
 use rumormill_core::{Address, Writer};
+use rumormill_replica::clock::{Clock, initial_writer_number};
+use rumormill_replica::driver::Environment;
+use rumormill_replica::http::auth::authentication::{Authenticator, KeySource};
+use rumormill_replica::http::server;
+use rumormill_replica::net::address::{check_reachable_from_seeds, is_tunnel};
+use rumormill_replica::start::name::default_name;
+use rumormill_replica::start::{discovery, process_key};
+use rumormill_replica::trust::{Certificate, CertificateError, KeyProofs};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -65,8 +65,12 @@ impl NodeBuilder {
         let certificate = self.certificate.clone().map(Certificate::read).transpose()?;
 
         // This precedes the binding, so that nodes which list themselves or each other do not wait for an unserved port.
-        if self.uses_process_key() && !network.seeds.is_empty() {
-            self.check_process_key(&network.seeds).await?;
+        if self.uses_process_key()
+            && !network.seeds.is_empty()
+            && let Some(seed) =
+                process_key::find_rejecting_seed(&network.seeds, self.cluster_name(), &self.connector).await
+        {
+            return Err(StartError::KeyRejected { seed });
         }
         let endpoint = self.bind_endpoint(network, adapter).await?;
         let clock = Clock::start();
@@ -95,9 +99,10 @@ impl NodeBuilder {
             return Err(StartError::NoHub);
         }
         let mut prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint.location, clock)?;
-        report_unresolved(seed_names.iter().map(|seed| &seed.name), &mut prepared.agent, clock.now());
+        report_unresolved(seed_names.iter().map(|seed| &seed.name), prepared.agent.engine_mut(clock.now()));
 
-        let proofs = self.effective_keys().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
+        let keys = process_key::effective_keys(self.cluster_keys.as_ref(), self.insecure);
+        let proofs = keys.map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
         let (certificate, tls) = certificate.unzip();
         if let Some(proofs) = &proofs {
             if let Some(tls) = tls {
@@ -108,10 +113,10 @@ impl NodeBuilder {
             }
         }
 
-        let environment = Environment { clock, scheduling: Scheduling::Fair, link_opener: None };
-        let handle = self.spawn_driver(prepared, &endpoint.location, proofs.clone(), environment);
+        let handle =
+            self.spawn_driver(prepared, &endpoint.location, proofs.clone(), Environment::real(clock));
         if self.uses_process_key() && has_seeds {
-            tokio::spawn(process_key::stop_if_rejected(handle.clone()));
+            tokio::spawn(stop_if_rejected(handle.clone()));
         }
         if !seed_names.is_empty() {
             tokio::spawn(discovery::refresh_seeds_periodically(seed_names, look_up, handle.0.caller.clone()));
@@ -127,6 +132,10 @@ impl NodeBuilder {
         }
         let frontend = self.spawn_server(endpoint, &handle, proofs);
         Ok((handle, frontend))
+    }
+
+    fn uses_process_key(&self) -> bool {
+        self.cluster_keys.is_none() && !self.insecure
     }
 
     /// Spawns the HTTP server.
@@ -165,7 +174,7 @@ impl NodeBuilder {
         let stopped = shutdown_requested(handle.clone());
         let shutdown_guard = handle.shutdown_guard();
         tokio::spawn(async move {
-            http::serve(listener, router, key_source, stopped).await;
+            server::serve(listener, router, key_source, stopped).await;
             drop(shutdown_guard);
         });
         frontend
@@ -174,4 +183,12 @@ impl NodeBuilder {
 
 async fn shutdown_requested(node: NodeHandle) {
     node.shutdown_requested().await;
+}
+
+async fn stop_if_rejected(node: NodeHandle) {
+    if process_key::is_rejected_later(&node.0.caller, |seed| StartError::KeyRejected { seed }.to_string())
+        .await
+    {
+        node.shutdown().await;
+    }
 }

@@ -2,7 +2,6 @@
 
 use super::error::StartError;
 use super::settings::{HISTORY_BYTES_MAX, HISTORY_RETENTION, NodeBuilder};
-use crate::clock::Clock;
 use crate::os::cgroup;
 use crate::os::data_directory::DataDirectory;
 use crate::runtime::commit_task::StateFile;
@@ -13,6 +12,7 @@ use rumormill_agent::{Recovered, Savers};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};
 use rumormill_disk::{Disk, LockedDirectory, OpenError, Opened};
+use rumormill_replica::clock::Clock;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;

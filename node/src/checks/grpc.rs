@@ -1,9 +1,9 @@
 //! Calls `grpc.health.v1.Health/Check` on an open connection. Its messages have one field each, so they are encoded here.
 
-use crate::trust::Stream;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use hyper::{HeaderMap, Request, StatusCode, Uri, header};
+use rumormill_replica::trust::Stream;
 
 /// Maximum size of the headers and of the body of a response. A valid body has seven bytes.
 const RESPONSE_BYTES_MAX: u32 = 16 * 1_024;

@@ -14,8 +14,8 @@ mod http;
 mod redirect;
 mod tls;
 
-pub use crate::trust::https::{parse_ca, reload_system_roots};
 pub use monitor::Monitor;
 pub use probe::run_declared;
 pub use request::parse_http_options;
 pub use rumormill_agent::services::network_checks::{HttpTarget, Outcome, Report, Schedule, Target};
+pub use rumormill_replica::trust::https::{parse_ca, reload_system_roots};

@@ -1,7 +1,7 @@
 //! Repeats a check on its schedule.
 
-use crate::clock::{since_boot, unix_now};
 use rumormill_agent::services::network_checks::{CheckTracker, Outcome, RecentRuns, Report, Schedule};
+use rumormill_replica::clock::{since_boot, unix_now};
 use std::future::poll_fn;
 use std::sync::Weak;
 use std::time::Duration;

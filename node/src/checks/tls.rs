@@ -1,7 +1,8 @@
 //! The TLS client of HTTPS health checks.
 
-use crate::trust::https::{self, NoRoots};
 use rumormill_agent::services::network_checks::HttpTarget;
+use rumormill_replica::trust::https;
+use rumormill_replica::trust::https::NoRoots;
 use rustls::{CertificateError, Error};
 use std::io;
 use std::sync::Arc;

@@ -2,14 +2,14 @@
 //!
 //! A node names its cluster in every response with status 401. That name is unauthenticated, so it only affects messages.
 
-use crate::net::connector::Server;
-use crate::trust::KEY;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::{Request, Response, header};
 use rumormill_api::Problem;
+use rumormill_replica::net::connector::Server;
+use rumormill_replica::trust::KEY;
 
 /// Maximum size of a rejection in bytes.
 const REJECTION_BYTES_MAX: usize = 16 * 1024;

@@ -2,11 +2,12 @@
 //!
 //! Updates are not queued. A slow subscriber receives the latest state when it polls.
 
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::runtime::logic::StoreDriver;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use rumormill_api::Catalog;
+use rumormill_api::stopped::Stopped;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,13 +1,13 @@
 //! Error responses. Each is one line of plain text, because Consul's clients print the body.
 
-use crate::handle::Stopped;
 use crate::http::frontend::{Rejection, status_of};
 use crate::read::ReadInterrupted;
 use crate::runtime::budget::OverBudget;
-use crate::trust::Invalidated;
 use crate::write::ChangeError;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rumormill_api::stopped::Stopped;
+use rumormill_replica::trust::Invalidated;
 use std::fmt::Display;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,10 +10,9 @@ use super::route::{AgentWrite, Route};
 use super::{agent, keys, registration, unsupported};
 use crate::http::frontend::{AffectedKeys, HttpFrontend};
 use crate::http::requester;
-use crate::observability::log::warn_once;
+use crate::http::scope::client_reader;
 use crate::read::{ScopedReader, admit_response};
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::{Credential, while_valid};
 use axum::Json;
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
@@ -23,6 +22,8 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use rumormill_api::Role;
+use rumormill_replica::log::warn_once;
+use rumormill_replica::trust::{Credential, while_valid};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -96,7 +97,7 @@ impl Handler {
         unsupported::check_namespace_headers(&head.headers)?;
         let selection = ExpressionFilter::parse(&route, &params)?;
         let node = &context.node.with_author(permissions.token_name());
-        let reader = &permissions.reader(node);
+        let reader = &client_reader(&permissions, node);
         let credential = reader.credential();
         Ok(match route {
             Route::Key(name) if head.method == Method::PUT => Json(

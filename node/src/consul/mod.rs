@@ -56,12 +56,13 @@ mod metrics;
 
 use crate::handle::NodeHandle;
 use crate::http::frontend::{self, HttpFrontend};
-use crate::os::sockets::ExclusiveListener;
 use axum::Router;
 use blocking::BlockingQueries;
 use context::ConsulContext;
 use handler::Handler;
 use metrics::Metrics;
+use rumormill_replica::os::sockets::ExclusiveListener;
+use rumormill_replica::start::location;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -99,7 +100,7 @@ impl ConsulServer {
     /// # Errors
     /// Fails if the port is in use or the address is not local.
     pub async fn bind(listen: &str) -> io::Result<Self> {
-        let listener = frontend::bind(listen).await?;
+        let listener = location::bind(listen).await?;
         Ok(Self {
             local_addr: listener.local_addr()?,
             listener,

@@ -7,12 +7,12 @@ use super::route::AgentWrite;
 use super::{check_body, service_body};
 use crate::checks::request::{CheckRegistrant, reject_reserved_check_id};
 use crate::handle::NodeHandle;
-use crate::observability::log::warn_once;
 use crate::services::InstanceError;
 use axum::http::StatusCode;
 use rumormill_agent::request::{DeregisterCheck, Heartbeat, Register, RegisterCheck, SetNodeMaintenance};
 use rumormill_agent::services::network_checks::CheckRequester;
 use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition, MAINTENANCE_PREFIX, Registration};
+use rumormill_replica::log::warn_once;
 
 pub(super) async fn apply_agent_write(
     node: &NodeHandle,

@@ -13,7 +13,7 @@ const UDP_BYTES_MAX: u16 = 1_232;
 
 /// Maximum size of a UDP response to a client on this machine, in bytes. Some clients, such as HAProxy,
 /// never retry over TCP.
-const LOOPBACK_BYTES_MAX: u16 = crate::os::sockets::LOOPBACK_DATAGRAM_BYTES_MAX;
+const LOOPBACK_BYTES_MAX: u16 = crate::os::datagrams::LOOPBACK_DATAGRAM_BYTES_MAX;
 
 /// Maximum length of a CNAME chain within the zone.
 const ALIASES_MAX: usize = 8;

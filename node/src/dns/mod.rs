@@ -8,10 +8,11 @@ mod message;
 mod udp;
 mod zone;
 
-use crate::handle::{NodeHandle, Stopped};
-use crate::os::sockets::ExclusiveListener;
+use crate::handle::NodeHandle;
 use message::Transport;
 use rumormill_api::DnsView;
+use rumormill_api::stopped::Stopped;
+use rumormill_replica::os::sockets::ExclusiveListener;
 use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,7 +1,7 @@
 //! Waiting until other nodes have received this node's writes.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::Stopped;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};
 

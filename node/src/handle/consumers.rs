@@ -1,9 +1,9 @@
 //! The long-polling request through which a consumer reports its state and receives a staged value.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::Stopped;
 use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId, TooManyConsumers};
 use rumormill_api::rollouts::ConsumerView;
+use rumormill_api::stopped::Stopped;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::timeout;

@@ -1,12 +1,12 @@
 //! Reads, restores and purges the history.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::Stopped;
 use rumormill_agent::history::HistoryError;
 use rumormill_agent::request::{PurgeKey, PurgePrefix, RollBackKey, RollBackPrefix};
 use rumormill_api::history::{
     ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
 };
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 
 impl NodeHandle {

@@ -2,13 +2,13 @@
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::runtime::disk::{CommitHandle, FlushError};
-use crate::runtime::driver::ExitReason;
 use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::status;
-use rumormill_agent::Stopped;
 use rumormill_agent::keys::write::{is_active_member, to_engine_duration};
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
 use rumormill_api::StatusView;
+use rumormill_api::stopped::Stopped;
+use rumormill_replica::driver::ExitReason;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
@@ -145,10 +145,7 @@ impl NodeHandle {
     /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
     /// reason.
     pub async fn exited(&self) -> ExitReason {
-        let mut ending = self.0.exit_reason.clone();
-        let ended = ending.wait_for(Option::is_some).await;
-        // An orderly exit always sets a reason, so a missing one means a failure.
-        ended.ok().and_then(|ended| ended.clone()).unwrap_or(ExitReason::Failed)
+        self.0.caller.exit_reason().await
     }
 
     /// Stops the node, closes its links and releases its ports.

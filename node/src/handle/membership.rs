@@ -2,15 +2,15 @@
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::client::{Client, ClientError};
-use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
-use crate::runtime::discovery;
+use rumormill_agent::ForgetNodeError;
 use rumormill_agent::cluster::identity::Refusal;
-use rumormill_agent::keys::convert;
 use rumormill_agent::observe::{QueryError, member_address};
 use rumormill_agent::request::Forget;
-use rumormill_agent::{ForgetNodeError, Stopped};
-use rumormill_api::{MemberView, Role};
+use rumormill_api::stopped::Stopped;
+use rumormill_api::{MemberView, Role, views};
 use rumormill_core::{Address, NodeId};
+use rumormill_replica::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
+use rumormill_replica::start::discovery;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -74,7 +74,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn members(&self) -> Result<Vec<MemberView>, Stopped> {
-        self.call_driver(|driver| convert::members(driver.engine(), driver.now())).await
+        self.call_driver(|driver| views::members(driver.engine(), driver.now())).await
     }
 
     /// Joins the cluster of the node at `url`, and returns the name of the node that responded.

@@ -22,7 +22,8 @@ mod tests;
 pub use membership::JoinError;
 pub use node_handle::NodeHandle;
 pub use reads::ReadError;
-pub use rumormill_agent::{ForgetNodeError, Stopped};
+pub use rumormill_agent::ForgetNodeError;
+pub use rumormill_api::stopped::Stopped;
 pub use settings::{LogError, TuneError};
 pub use startup::ClusterKeyError;
 

@@ -5,13 +5,13 @@ use crate::checks::policy::CheckPolicy;
 use crate::observability::log::LogControl;
 use crate::runtime::budget::{MemoryBudget, UnsentResponses};
 use crate::runtime::disk::{CommitHandle, FlushError};
-use crate::runtime::driver::ExitReason;
-use crate::runtime::logic::{StoreCaller, StoreDriver};
+use crate::runtime::logic::{CallAgent, StoreCaller, StoreDriver};
 use crate::runtime::rate_limits::RateLimits;
-use crate::trust::Scope;
 use crate::trust::leaf::FleetKeys;
-use rumormill_agent::{Agent, Stopped};
+use rumormill_agent::Agent;
+use rumormill_api::access::Scope;
 use rumormill_api::demo::gossip::DemoStatus;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{Address, Instant, NodeId};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -92,10 +92,9 @@ pub(crate) struct NodeShared {
     /// The budget for pages that contain a large set.
     pub(crate) large_page_budget: MemoryBudget,
     pub(crate) unsent_responses: UnsentResponses,
-    pub(crate) acceptor: crate::runtime::driver::Acceptor,
+    pub(crate) acceptor: rumormill_replica::driver::Acceptor,
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
     pub(crate) dashboard_dir: Option<std::path::PathBuf>,
-    pub(crate) exit_reason: watch::Receiver<Option<ExitReason>>,
     /// The state of the gate.
     pub(crate) has_data: watch::Receiver<bool>,
     /// Each [`ShutdownGuard`](super::ShutdownGuard) contains a receiver.

@@ -2,8 +2,8 @@
 
 use super::node_handle::NodeHandle;
 use crate::runtime::status::status;
-use rumormill_agent::Stopped;
 use rumormill_agent::keys::convert::{self, Entry, to_entry_view};
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{EntryView, StatusView};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;

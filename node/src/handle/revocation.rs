@@ -1,10 +1,11 @@
 //! Withdraws access at run time, by rotating cluster keys or by revoking tokens.
 
 use super::node_handle::NodeHandle;
-use crate::trust::{Keys, RotateKeysError, TokenId};
+use crate::trust::RotateKeysError;
 use rumormill_agent::keys::write::ChangeError;
 use rumormill_agent::request::Revoke;
 use rumormill_api::rollouts::RevokedRollouts;
+use rumormill_replica::trust::{Keys, TokenId};
 
 impl NodeHandle {
     /// Replaces the cluster keys.

@@ -2,8 +2,8 @@
 
 use super::node_handle::NodeHandle;
 use rumormill_agent::fleet::RolloutError;
-use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::request::{AbortRollout, StartRollout};
+use rumormill_api::access::Scope;
 use rumormill_api::rollouts::{RolloutList, RolloutRequest, RolloutStart, RolloutView};
 use rumormill_core::store::Key;
 

@@ -2,9 +2,9 @@
 
 use super::node_handle::NodeHandle;
 use crate::checks::monitor::Monitor;
-use rumormill_agent::Stopped;
 use rumormill_agent::request::{Deregister, Publish, Register, SetHealth, SetMaintenance, SetTags, Withdraw};
 use rumormill_agent::services::{InstanceError, MonitorOwner, PublishError, Registered};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{Health, Instance, Service, Tags};
 
 impl NodeHandle {

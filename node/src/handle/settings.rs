@@ -3,7 +3,7 @@
 use super::node_handle::NodeHandle;
 #[cfg(doc)]
 use crate::observability::log::LogControl;
-use rumormill_agent::Stopped;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{ConfigError, Tuning};
 
 /// An error from [`NodeHandle::tune`]. The settings are unchanged.
@@ -65,7 +65,7 @@ impl NodeHandle {
         log.set_filter(filter).map_err(LogError::Filter)?;
         self.call_driver(|driver| {
             let now = driver.now();
-            let always = tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
+            let always = tracing::enabled!(target: rumormill_replica::log::TARGET, tracing::Level::DEBUG);
             driver.logic.events.set_traces_always(always, driver.logic.agent.engine_mut(now));
         })
         .await?;

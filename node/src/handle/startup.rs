@@ -1,8 +1,8 @@
 //! The waits of library calls on a node that is still starting. The HTTP API has its own, shorter ones.
 
 use super::node_handle::NodeHandle;
-use rumormill_agent::Stopped;
 use rumormill_agent::request::WAIT_MAX;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::Address;
 use std::time::Duration;
 use tokio::time::sleep_until;

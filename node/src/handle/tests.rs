@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::Node;
-use crate::runtime::driver::ExitReason;
 use futures_util::future::{Either, select};
 use rumormill_core::store::{Key, Limits, Value};
+use rumormill_replica::driver::ExitReason;
 use std::collections::BTreeSet;
 use std::pin::pin;
 

@@ -2,17 +2,10 @@
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
-use super::auth::access::AccessRules;
-use super::auth::admission::{Admission, ConnectionLimits};
-use super::auth::authentication::{Authenticator, KeySource};
-use super::auth::guard::{AccessGuard, DenialReason};
-use super::auth::refusal::Refusal;
-use super::page;
-use super::policy::AllowedClients;
+use super::app::NodeApp;
+use super::guard::{AccessGuard, DenialReason};
 use super::problem::Failure;
-use super::server;
 use crate::handle::{NodeHandle, ShutdownGuard};
-use crate::os::sockets::ExclusiveListener;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::Router;
@@ -22,11 +15,16 @@ use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use prometheus::Registry;
 use rumormill_api::Role;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
-use tokio::net::{TcpSocket, lookup_host};
+use rumormill_replica::http::auth::access::AccessRules;
+use rumormill_replica::http::auth::admission::{Admission, ConnectionLimits};
+use rumormill_replica::http::auth::authentication::{Authenticator, KeySource};
+use rumormill_replica::http::auth::authorization::AllowedClients;
+use rumormill_replica::http::auth::refusal::Refusal;
+use rumormill_replica::http::headers::add_security_headers;
+use rumormill_replica::http::server;
+use rumormill_replica::os::sockets::ExclusiveListener;
 
-pub(crate) use super::auth::authorization::{AffectedKeys, Permissions};
+pub(crate) use rumormill_replica::http::auth::authorization::{AffectedKeys, Permissions};
 
 /// The parts of a node's HTTP server that an adapter shares.
 #[derive(Debug)]
@@ -62,11 +60,10 @@ impl HttpFrontend {
         reach: AffectedKeys<'_>,
         need: SyncRequirement,
     ) -> Result<Permissions, Rejection> {
-        let guard =
-            AccessGuard { access: &self.access, authenticator: &self.authenticator, node: Some(node) };
+        let guard = AccessGuard { access: &self.access, authenticator: &self.authenticator, node };
         let decision = guard.admit(request, AllowedClients::Role(role), reach, need).await;
         let decision = decision.map_err(|refusal| {
-            self.access.log_refusal_once(&refusal, Some(node.id()));
+            self.access.log_refusal_once(&refusal, node.id());
             match refusal {
                 Refusal::Host => Rejection::Malformed(refusal.to_string()),
                 _ => Rejection::Denied(refusal.to_string()),
@@ -92,32 +89,20 @@ impl HttpFrontend {
         connections: usize,
     ) {
         let router = router.layer(map_response(async |mut response: Response| {
-            page::add_security_headers(response.headers_mut());
+            add_security_headers(response.headers_mut());
             response
         }));
         // Nodes and the CLI do not use an adapter's port, so tokens may use all connections.
         let limits = ConnectionLimits { connections, token_connections: connections };
-        server::serve_with_limits(limits, listener, router, self.keys.clone(), node.shutdown_requested())
-            .await;
+        server::serve_with_limits(
+            limits,
+            listener,
+            NodeApp::from(router),
+            self.keys.clone(),
+            node.shutdown_requested(),
+        )
+        .await;
     }
-}
-
-/// Binds the address. IPv4 is preferred, because that is where clients look for `localhost`.
-pub(crate) async fn bind(listen: &str) -> io::Result<ExclusiveListener> {
-    let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
-    places.sort_by_key(SocketAddr::is_ipv6);
-    if TcpSocket::new_v6().is_err() {
-        places = places.into_iter().map(without_ipv6_wildcard).collect();
-    }
-    ExclusiveListener::bind(places)
-}
-
-/// Replaces `[::]` with `0.0.0.0`, so that it also means all addresses on a system without IPv6.
-fn without_ipv6_wildcard(mut address: SocketAddr) -> SocketAddr {
-    if address.ip().is_unspecified() {
-        address.set_ip(Ipv4Addr::UNSPECIFIED.into());
-    }
-    address
 }
 
 /// Returns how many of `wanted` connections the open file limit allows on one port.
@@ -128,19 +113,4 @@ pub(crate) fn connection_limit(wanted: usize) -> usize {
 /// Returns the status with which the native API rejects a write.
 pub(crate) fn status_of(error: ChangeError) -> StatusCode {
     Failure::from(error).into_response().status()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_wildcard_falls_back_to_ipv4() {
-        for (given, expected) in
-            [("[::]:1", "0.0.0.0:1"), ("[::1]:1", "[::1]:1"), ("127.0.0.1:1", "127.0.0.1:1")]
-        {
-            let address = given.parse().expect("a socket address");
-            assert_eq!(without_ipv6_wildcard(address).to_string(), expected);
-        }
-    }
 }

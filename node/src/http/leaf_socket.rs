@@ -1,19 +1,13 @@
 //! `/leaf`: the only route that accepts the credential of a leaf. It accepts no other credential.
 
-use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
-use super::problem::problem;
-use super::quota::{Permit, Quota};
-use super::requests::{RemoteAddr, Tunnelled};
+use super::policy::{RoutePolicy, ScopeRule};
+use super::problem::{Failure, problem};
 use super::routes::Routes;
-use super::upgrade::{Socket, validate_upgrade};
 use crate::handle::NodeHandle;
 use crate::leaf_uplink::{LEAF_PATH, REFUSAL, receive_frame, send_frame, socket_config};
-use crate::observability::log;
-use crate::os::rlimit;
 use crate::runtime::gate::SyncRequirement;
 use crate::runtime::logic::StoreDriver;
 use crate::trust::leaf::LEAF_PROOF;
-use crate::trust::tls::ChannelBinding;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -21,6 +15,13 @@ use bytes::Bytes;
 use rumormill_agent::fleet::leaf_protocol::{HubMessage, LEAF_MESSAGE_BYTES_MAX, SILENCE_MAX, SUBPROTOCOL};
 use rumormill_agent::fleet::{LeafIdentity, LeafRefusal, SessionId};
 use rumormill_core::{NodeId, record};
+use rumormill_replica::http::auth::authorization::AllowedClients;
+use rumormill_replica::http::quota::{Permit, Quota};
+use rumormill_replica::http::remote::{RemoteAddr, Tunnelled};
+use rumormill_replica::http::upgrade::{Socket, validate_upgrade};
+use rumormill_replica::log;
+use rumormill_replica::os::rlimit;
+use rumormill_replica::trust::tls::ChannelBinding;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -99,7 +100,7 @@ async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response 
     };
     let upgrade = match validate_upgrade(request, "the endpoint for leaves", &[SUBPROTOCOL]) {
         Ok(upgrade) => upgrade,
-        Err(failure) => return failure.into_response(),
+        Err(failure) => return Failure::from(failure).into_response(),
     };
     let candidate = identity.clone();
     let decision = node.call_agent(move |agent, now| agent.admit_leaf(&candidate, now)).await;

@@ -1,69 +1,64 @@
 //! The HTTP server on the node's port: the gossip and observer WebSockets, the API, metrics and the
 //! dashboard.
 //!
-//! This file assembles the router. `server` accepts connections, `auth` decides which requests are served, and `api` has the
-//! handlers. Each handler is declared with its `policy`, which `server::middleware` enforces.
+//! This file assembles the router, and `api` has the handlers. Each handler is declared with its `policy`, which `middleware` enforces
+//! through the `guard`. `rumormill_replica::http` accepts the connections, and identifies their clients.
 //!
-//! With a cluster key, `auth::authentication` identifies the client and `auth::authorization` checks its role.
-//! Without one, every local program has full access, and `auth::origin` decides which web pages do.
-//! Audience mode (`room`) uses a separate port, and does not relax these rules.
-//!
-//! Each connection limit is a `quota`, which has a reserve for other tokens.
+//! With a cluster key, a client needs that key or a token with a role. Without one, every local program has full access, and
+//! the node's origins decide which web pages do. Audience mode (`room`) uses a separate port, and does not relax these rules.
 
-mod auth;
 mod policy;
 mod routes;
 pub(crate) mod api;
 pub(crate) mod frontend;
-mod content_type;
-mod fragments;
+pub(crate) mod scope;
+mod app;
 mod gossip;
+mod guard;
 mod leaf_socket;
+mod middleware;
+mod normalize;
 mod observe;
-mod page;
 mod problem;
+mod refusal_page;
 mod requests;
 mod room;
-mod server;
-pub(crate) mod quota;
-mod upgrade;
+mod tunnel;
 
 #[doc(hidden)]
 pub use api::demo::{DemoControls, DemoRequest};
 pub use api::keys::PAGE_MAX;
-pub use auth::origin::{HostName, InvalidOrigin, Origin};
 #[doc(hidden)]
-pub use auth::refusal_page::{TUNNEL_URL, tunnel_command};
-pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
-#[doc(hidden)]
-pub use page::export_dashboard;
+pub use refusal_page::{TUNNEL_URL, tunnel_command};
 pub use room::Room;
+pub use rumormill_replica::http::auth::origin::{HostName, InvalidOrigin, Origin};
+pub use rumormill_replica::http::observer::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
+#[doc(hidden)]
+pub use rumormill_replica::http::page::export_dashboard;
+pub use rumormill_replica::http::server::{CONNECTIONS_MAX, STRANGERS_MAX};
 
 #[cfg(feature = "consul")]
 pub(crate) use api::services::requester;
-pub(crate) use auth::access::AccessRules;
-pub(crate) use auth::authentication::{Authenticator, KeySource};
-pub(crate) use page::DashboardFiles;
-pub(crate) use server::serve;
-pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
 
 use crate::handle::NodeHandle;
-use crate::runtime::driver::Acceptor;
 use crate::runtime::gate::SyncRequirement;
+use app::NodeApp;
+use axum::Extension;
 use axum::extract::Request;
 use axum::handler::Handler;
 use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Router};
+use middleware::Middleware;
 use policy::{RoutePolicy, ScopeRule};
 use problem::problem;
 use requests::RequestMetrics;
 use routes::RouteTable;
-use rumormill_api::{Protection, Role};
+use rumormill_api::Role;
 use rumormill_core::NodeId;
-use server::App;
-use server::middleware::Middleware;
+use rumormill_replica::http::auth::access::AccessRules;
+use rumormill_replica::http::auth::authentication::Authenticator;
+use rumormill_replica::http::page::DashboardFiles;
 use std::sync::Arc;
 
 /// Returns the router with all routes of a node.
@@ -75,7 +70,7 @@ pub(crate) fn router(
     page: DashboardFiles,
     adapter_metrics: ::prometheus::Registry,
     demo_controls: Option<DemoControls>,
-) -> App {
+) -> NodeApp {
     let requests = RequestMetrics::new();
     let metrics = api::metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
     let (handlers, table) = api::openapi::with_openapi_route(api::routes)
@@ -91,14 +86,14 @@ pub(crate) fn router(
         .merge(observe::routes())
         .merge(gossip::routes(node.0.acceptor.clone(), node.is_leaf()))
         .merge(leaf_socket::routes())
-        .merge(server::tunnel::routes(has_tunnel))
+        .merge(tunnel::routes(has_tunnel))
         .into_parts();
     let table = Arc::new(table);
     let state = Middleware {
         routes: table.clone(),
         access,
         authenticator,
-        node: Some(node.clone()),
+        node: node.clone(),
         request_metrics: requests,
     };
     let routes = Some(table.clone());
@@ -107,26 +102,8 @@ pub(crate) fn router(
         .with_state(node)
         .fallback(async move |request| fallback(page, name, &table, request).await)
         .method_not_allowed_fallback(method_not_allowed)
-        .layer(from_fn_with_state(Arc::new(state), server::middleware::handle));
-    App { router, routes }
-}
-
-/// Returns a router with only the gossip socket, for nodes without an API.
-pub(crate) fn gossip_only_router(acceptor: Acceptor) -> Router {
-    let nothing = || async {
-        let detail = "this node serves only gossip; it has no API or dashboard";
-        problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail)
-    };
-    let (handlers, table) = gossip::routes(acceptor, false).into_parts();
-    let authenticator = Authenticator::new(None, None, Protection::Loopback);
-    let state = Middleware {
-        routes: Arc::new(table),
-        access: AccessRules::default(),
-        authenticator,
-        node: None,
-        request_metrics: RequestMetrics::new(),
-    };
-    handlers.fallback(nothing).layer(from_fn_with_state(Arc::new(state), server::middleware::handle))
+        .layer(from_fn_with_state(Arc::new(state), middleware::handle));
+    NodeApp { router, routes }
 }
 
 async fn fallback(page: DashboardFiles, node: NodeId, routes: &RouteTable, request: Request) -> Response {

@@ -3,6 +3,7 @@
 
 use crate::runtime::gate::SyncRequirement;
 use rumormill_api::Role;
+use rumormill_replica::http::auth::authorization::AllowedClients;
 
 /// The conditions under which a route serves a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,26 +28,6 @@ impl RoutePolicy {
     pub(super) const fn new(role: Role, scope: ScopeRule, sync: SyncRequirement) -> Self {
         Self { clients: AllowedClients::Role(role), scope, sync }
     }
-}
-
-/// The clients that may use a route.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AllowedClients {
-    /// All clients, even if their host name, origin or credential is rejected. Load balancers and orchestrators call
-    /// the probes under arbitrary host names.
-    Any,
-    /// Clients with or without a credential.
-    Anonymous,
-    /// Clients with at least this role.
-    Role(Role),
-    /// Clients with the admin role, and write tokens with the rollback claim.
-    RollbackClaim,
-    /// Clients with the cluster key.
-    KeyHolders,
-    /// Clients with the cluster key, and browser clients with the write role.
-    Members,
-    /// Leaves, which the handler authenticates. Its requests have no permissions.
-    Leaves,
 }
 
 /// How a route treats a token that has a scope.

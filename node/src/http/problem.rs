@@ -2,8 +2,9 @@
 //! invalid requests in that format.
 
 use crate::handle::leaves::NotMirrored;
-use crate::handle::{ForgetNodeError, JoinError, LogError, NodeHandle, Stopped, TuneError};
+use crate::handle::{ForgetNodeError, JoinError, LogError, NodeHandle, TuneError};
 use crate::history::UsableTimes;
+use crate::read::ReadInterrupted;
 use crate::runtime::disk::FlushError;
 use crate::services::PublishError;
 use crate::write::ChangeError;
@@ -11,12 +12,16 @@ use axum::Json;
 use axum::body::HttpBody;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
+use axum::http::StatusCode;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{Problem, SyncView};
 use rumormill_core::store::{InvalidKey, InvalidValue, WriteError};
 use rumormill_core::{ConfigError, ForgetError, NodeId};
+use rumormill_replica::http::auth::refusal::Refusal;
+use rumormill_replica::http::problem;
+use rumormill_replica::trust::{BadToken, Invalidated};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -50,10 +55,8 @@ impl Failure {
     }
 
     /// Adds the cluster name to a 401 response, because a client needs it to create a token.
-    pub(super) fn with_cluster(mut self, cluster: Option<&str>) -> Self {
-        let is_unauthorized = self.0.status == StatusCode::UNAUTHORIZED.as_u16();
-        self.0.cluster = if is_unauthorized { cluster.map(Into::into) } else { None };
-        self
+    pub(super) fn with_cluster(self, cluster: Option<&str>) -> Self {
+        Self(problem::with_cluster(self.0, cluster))
     }
 }
 
@@ -64,12 +67,7 @@ pub(crate) fn problem(
     title: &'static str,
     detail: impl Into<String>,
 ) -> Failure {
-    Failure(Box::new(Problem::new(
-        format!("/problems/{kind}"),
-        title.to_owned(),
-        status.as_u16(),
-        detail.into(),
-    )))
+    Failure(problem::problem(status, kind, title, detail))
 }
 
 /// Returns a 503 that reports the state of the first sync.
@@ -77,15 +75,6 @@ pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
     let mut failure = problem(StatusCode::SERVICE_UNAVAILABLE, "not-ready", "Not ready", detail);
     failure.0.sync = Some(sync);
     failure
-}
-
-/// Returns the response for a node at its connection limit. It closes the connection to free the slot.
-pub(super) fn connection_limit_response() -> Response {
-    let detail = "the node has reached its connection limit; close a connection and retry";
-    let mut response =
-        problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many connections", detail).into_response();
-    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-    response
 }
 
 /// Returns the error for a request that would exceed one of the node's memory budgets.
@@ -121,16 +110,41 @@ pub(crate) fn no_such_service(name: &str) -> Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, Json(self.0)).into_response();
-        let kind = HeaderValue::from_static("application/problem+json");
-        response.headers_mut().insert(header::CONTENT_TYPE, kind);
-        if status == StatusCode::SERVICE_UNAVAILABLE {
-            // Another node may be able to respond immediately, but some load balancers retry only if this
-            // header is set.
-            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        problem::problem_response(&self.0)
+    }
+}
+
+impl From<Box<Problem>> for Failure {
+    fn from(problem: Box<Problem>) -> Self {
+        Self(problem)
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self(refusal.into())
+    }
+}
+
+impl From<ReadInterrupted> for Failure {
+    fn from(error: ReadInterrupted) -> Self {
+        match error {
+            ReadInterrupted::Stopped(error) => error.into(),
+            ReadInterrupted::Invalidated(reason) => reason.into(),
+            ReadInterrupted::Withdrawn => leaf_error(error),
+            ReadInterrupted::Overrun => over_budget_error(error),
         }
-        response
+    }
+}
+
+impl From<Invalidated> for Failure {
+    fn from(reason: Invalidated) -> Self {
+        let bad_token = match reason {
+            Invalidated::KeyRemoved => BadToken::Unknown,
+            Invalidated::Expired => BadToken::Late,
+            Invalidated::Revoked => BadToken::Revoked,
+        };
+        Refusal::Token(bad_token).into()
     }
 }
 

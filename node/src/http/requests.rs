@@ -3,24 +3,13 @@
 
 use axum::http::{Method, StatusCode, Uri};
 use prometheus::{HistogramOpts, HistogramVec};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::debug;
 
 /// Bucket bounds in seconds, ranging from a single read to a write that waits for acknowledgements.
 const SECONDS: [f64; 9] = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1.0, 2.5, 15.0];
-
-/// The remote address of a request's connection.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct RemoteAddr(pub(crate) SocketAddr);
-
-/// Marks a request that arrived through the tunnel. Its [`RemoteAddr`] is that of a proxy.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Tunnelled {
-    /// The client's address according to `X-Forwarded-For`. It is not verified, and used only in the log.
-    pub(super) forwarded_for: Option<IpAddr>,
-}
 
 /// The latency histogram of a node's HTTP responses.
 #[derive(Debug, Clone)]

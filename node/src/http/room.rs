@@ -4,16 +4,21 @@
 //! sockets, and it has no other routes. The token in that path is known only to the room, so it grants no
 //! access to a node's own port and expires with the room.
 
-use super::auth::authentication::Authenticator;
-use super::page::{self, DashboardFiles};
-use super::{gossip, server};
-use crate::handle::{NodeHandle, Stopped};
-use crate::trust::random;
+use super::app::NodeApp;
+use super::gossip;
+use crate::handle::NodeHandle;
 use axum::extract::Request;
+use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use data_encoding::BASE64URL_NOPAD;
 use rumormill_api::room::Seat;
+use rumormill_api::stopped::Stopped;
+use rumormill_replica::http::auth::authentication::Authenticator;
+use rumormill_replica::http::headers::add_security_headers;
+use rumormill_replica::http::page::DashboardFiles;
+use rumormill_replica::http::server;
+use rumormill_replica::trust::random;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
@@ -62,8 +67,8 @@ impl Room {
         let name = status.node;
         let file = async move |request: Request| {
             let (head, _) = request.into_parts();
-            let mut response = files.serve(name, head.uri.path(), &head.headers).await;
-            page::add_security_headers(response.headers_mut());
+            let mut response: Response = files.serve(name, head.uri.path(), &head.headers).await;
+            add_security_headers(response.headers_mut());
             response
         };
         let router = Router::new()
@@ -73,7 +78,9 @@ impl Room {
         let (open, closed) = oneshot::channel();
         // The caller may share its socket with another process, so it does not become an `ExclusiveListener`.
         let listener = Box::new(listener);
-        tokio::spawn(server::serve(listener, router, None, async { closed.await.unwrap_or(()) }));
+        tokio::spawn(server::serve(listener, NodeApp::from(router), None, async {
+            closed.await.unwrap_or(())
+        }));
         Ok(Self { token, _close_on_drop: open })
     }
 

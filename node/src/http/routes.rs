@@ -3,7 +3,7 @@
 //! The router, the OpenAPI document, access control, the removal of trailing slashes and the list of routes in a 404
 //! response are all derived from these declarations.
 
-use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
 use axum::Router;
@@ -13,6 +13,7 @@ use axum::http::Method;
 use axum::http::request::Parts;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use rumormill_api::Role;
+use rumormill_replica::http::auth::authorization::AllowedClients;
 use utoipa::openapi::{HttpMethod, OpenApi};
 
 /// The base path of the API.

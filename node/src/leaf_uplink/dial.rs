@@ -2,15 +2,15 @@
 
 use super::file::LeafFile;
 use super::socket::{LEAF_PATH, REFUSAL, receive_frame, send_frame, socket_config};
-use crate::net::connector::{ConnectError, Connector, Server};
-use crate::net::user_agent::USER_AGENT;
 use crate::trust::leaf::LeafCredential;
-use crate::trust::tls::Tls;
-use crate::trust::{Stream, is_plaintext_peer};
 use bytes::Bytes;
 use hyper::header::{self, HeaderValue};
 use hyper::{StatusCode, Uri};
 use rumormill_agent::fleet::leaf_protocol::{HUB_MESSAGE_BYTES_MAX, SUBPROTOCOL};
+use rumormill_replica::net::connector::{ConnectError, Connector, Server};
+use rumormill_replica::net::user_agent::USER_AGENT;
+use rumormill_replica::trust::tls::Tls;
+use rumormill_replica::trust::{Stream, is_plaintext_peer};
 use std::time::Duration;
 use std::{fmt, io};
 use tokio::time::timeout;

@@ -1,12 +1,12 @@
 //! The leaf file: a JSON object with the leaf's identity, its key and the URLs of its hubs.
 
-use crate::net::address::{InvalidAddress, parse_address};
-use crate::os::{files, small_file};
-use crate::text::{Extent, decode_text};
 use crate::trust::leaf::LeafCredential;
 use rumormill_agent::fleet::LeafIdentity;
 use rumormill_api::leaves::NewLeaf;
 use rumormill_core::{Address, NodeId};
+use rumormill_replica::net::address::{InvalidAddress, parse_address};
+use rumormill_replica::os::{files, small_file};
+use rumormill_replica::text::{Extent, decode_text};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::{fs, io};

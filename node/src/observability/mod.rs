@@ -1,6 +1,5 @@
 //! Records a node's activity for watchers, dashboards, metrics and the log.
 
-pub(crate) mod floods;
 pub(crate) mod log;
 pub(crate) mod timings;
 pub(crate) mod subscription;

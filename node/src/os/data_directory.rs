@@ -1,8 +1,8 @@
 //! The files of a data directory, apart from the store's.
 
-use super::atomic_file::{Draft, PRIVATE};
-use super::files::options_with_mode;
+use super::atomic_file::{self, Draft, PRIVATE};
 use rumormill_agent::files::{Files, OpenFile};
+use rumormill_replica::os::files::options_with_mode;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ impl Files for DataDirectory {
 
     fn replace(&self, name: &str, text: &str) -> io::Result<()> {
         let draft = Draft::write(self.0.join(format!("{name}.new")), text, None, PRIVATE)?;
-        draft.replace(&self.0.join(name))
+        atomic_file::replace(draft, &self.0.join(name))
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {

@@ -2,11 +2,8 @@
 
 pub mod atomic_file;
 pub(crate) mod cgroup;
-pub(crate) mod clock;
 pub(crate) mod data_directory;
-pub(crate) mod files;
+#[cfg(feature = "dns")]
+pub(crate) mod datagrams;
 pub(crate) mod metrics;
 pub mod mountinfo;
-pub mod rlimit;
-pub(crate) mod small_file;
-pub(crate) mod sockets;

@@ -3,13 +3,13 @@
 use super::page::KeySelection;
 use super::reader::{ReadInterrupted, ScopedReader};
 use super::scan::KeyScan;
-use crate::handle::Stopped;
 use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
 use crate::runtime::events::{WatchFrom, WatchStart};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_agent::keys::convert::Entry;
 use rumormill_api::exact::WatchEvent;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 use std::sync::Arc;
 

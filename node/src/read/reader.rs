@@ -2,18 +2,20 @@
 
 use super::page::{KeySelection, Page, PageItem};
 use super::redact::Redact;
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::observability::subscription::{SubscriberKind, Subscription};
 use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
 use crate::runtime::events::{WatchFrom, WatchStart};
 use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::status;
-use crate::trust::{Credential, Invalidated, Scope};
 use rumormill_agent::fleet::ChunkAccess;
+use rumormill_api::access::Scope;
 use rumormill_api::exact::WatchEvent;
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{MinuteList, StatusView};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
+use rumormill_replica::trust::{Credential, Invalidated};
 use std::sync::Arc;
 
 /// Reads the keys in a scope for as long as a credential is valid.

@@ -1,6 +1,6 @@
 //! Removes the keys outside a scope from the status, the statistics, the incidents and the trace.
 
-use crate::trust::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::sample::Sample;
 use rumormill_api::{FactList, IncidentList, MinuteList, StatusView, SyncView, exact};
 use rumormill_core::store::Fact;
@@ -103,8 +103,7 @@ impl Redact for FactList {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trust::Claims;
-    use rumormill_api::{MinuteView, Role};
+    use rumormill_api::MinuteView;
 
     #[test]
     fn minutes_omit_the_size_of_the_store_for_a_limited_scope() {
@@ -114,7 +113,7 @@ mod tests {
         minute.keys = 2;
         minute.store_bytes = 9;
         let minutes = MinuteList { minutes: vec![minute] };
-        let limited = Claims::new(Role::Read).scoped(["app/"]).expect("a valid scope").scope;
+        let limited = Scope::new(vec!["app/".into()]).expect("a valid scope");
         assert_eq!(minutes.clone().within(&Scope::ALL), minutes);
         assert_eq!(minutes.within(&limited).minutes, [activity]);
     }

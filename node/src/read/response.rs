@@ -2,9 +2,9 @@
 
 use crate::handle::NodeHandle;
 use crate::runtime::budget::{OverBudget, UNCOUNTED_BYTES_MAX};
-use crate::trust::Credential;
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::response::Response;
+use rumormill_replica::trust::Credential;
 
 /// Fails if a response is large and the budget is exhausted. Only the response to a read may be refused in this way.
 pub(crate) async fn admit_response(

@@ -2,10 +2,11 @@
 
 use super::page::{self, KeySelection, Page, PageItem, Remainder};
 use super::reader::{ReadInterrupted, ScopedReader};
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::keys::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
+use rumormill_api::stopped::Stopped;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot. On a leaf, a page fails
 /// unless the keys are still mirrored.

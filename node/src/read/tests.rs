@@ -3,10 +3,11 @@
 use super::page::{PAGE_BYTES, Remainder, SKIPPED_MAX};
 use super::*;
 use crate::runtime::events::WatchFrom;
-use crate::trust::{Claims, Invalidated, Key, LatestToken};
 use crate::{Node, NodeHandle};
 use rumormill_agent::keys::convert::Entry;
 use rumormill_api::Role;
+use rumormill_api::access::Scope;
+use rumormill_replica::trust::{Claims, Invalidated, Key, LatestToken};
 use serde_json::json;
 use std::net::TcpListener;
 use std::time::{Duration, SystemTime};
@@ -19,9 +20,13 @@ async fn start() -> ScopedReader {
     let claims = Claims::new(Role::Read).scoped(["a/", "c/"]).expect("a valid scope");
     let now = SystemTime::now();
     let token = proofs.issue_token(&claims, Duration::from_secs(3_600), now);
-    let (claims, credential) =
+    let (_, credential) =
         proofs.verify_token(&token, node.id(), &LatestToken::default(), || now).expect("a valid token");
-    ScopedReader::new(node, claims.scope, Some(credential))
+    ScopedReader::new(
+        node,
+        Scope::new(vec!["a/".into(), "c/".into()]).expect("a valid scope"),
+        Some(credential),
+    )
 }
 
 /// Writes values of which two fill a page.

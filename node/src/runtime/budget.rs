@@ -2,8 +2,8 @@
 //!
 //! A connection may hold about one page without a reservation. Anything larger is counted here.
 
-use crate::trust::TokenId;
 use bytes::Bytes;
+use rumormill_replica::trust::TokenId;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

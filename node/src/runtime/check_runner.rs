@@ -2,7 +2,7 @@
 //!
 //! Each check has its own task, so one that hangs delays nothing else. The agent receives only changed results.
 
-use super::logic::StoreCaller;
+use super::logic::{CallAgent, StoreCaller};
 use crate::checks::monitor::Monitor;
 use crate::checks::policy::CheckPolicy;
 use crate::checks::probe;

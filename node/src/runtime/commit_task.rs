@@ -7,8 +7,7 @@
 //! The task also saves the history, so that its file has a checkpoint for each commit.
 
 use super::disk::CommitHandle;
-use super::logic::StoreCaller;
-use super::scheduling::{Scheduling, select_by};
+use super::logic::{CallAgent, StoreCaller};
 use rumormill_agent::history::RewriteResult;
 use rumormill_agent::tasks::commit::{
     BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
@@ -17,6 +16,7 @@ use rumormill_agent::{Savers, WriteFileError};
 use rumormill_core::store::Saved;
 use rumormill_core::{Address, NodeId};
 use rumormill_disk::{CommitError, Disk, LockedDirectory};
+use rumormill_replica::driver::scheduling::{Scheduling, select_by};
 use std::fmt::Debug;
 use std::mem;
 use std::pin::pin;

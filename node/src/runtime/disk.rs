@@ -1,9 +1,9 @@
 //! Waits for the commits of the data directory.
 
-use rumormill_agent::Stopped;
 use rumormill_agent::history::RewriteResult;
 use rumormill_agent::tasks::commit::{CommitProgress, DISK_WAIT_MAX, wait_timed_out};
 use rumormill_api::DiskView;
+use rumormill_api::stopped::Stopped;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -11,9 +11,10 @@ use crate::observability::subscription::{
 use crate::observability::timings::LatencyHistograms;
 use rumormill_agent::keys::convert;
 use rumormill_agent::keys::reserved::is_listed;
-use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
+use rumormill_agent::observe::{FACTS_MAX, MinuteStats, TraceBuffer};
 use rumormill_api::Catalog;
 use rumormill_api::exact::WatchEvent;
+use rumormill_api::views::{SURVEY_INTERVAL, SURVEYED};
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::store::RATE_PREFIX;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};

@@ -2,19 +2,21 @@
 
 use super::acks::AckReceivers;
 use super::disk::CommitHandle;
-use super::driver::{Driver, DriverHandle, Logic};
 use super::events::EventHub;
 use super::gate::ReadinessGate;
-use crate::observability::log;
-use crate::trust::{KeyProofs, Scope};
+use crate::observability::log::misconfigured;
 use bytes::Bytes;
 use rumormill_agent::cluster::misconfiguration::check_new_peer;
 use rumormill_agent::fleet::{HubOutput, MarkUpdate, SessionId, UplinkOutput};
 use rumormill_agent::services::CheckJob;
-use rumormill_agent::{Agent, Output, Stopped};
+use rumormill_agent::{Agent, Output};
 use rumormill_api::Protection;
+use rumormill_api::access::Scope;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::{Engine, Event, Input, Instant, LinkId, Store};
+use rumormill_replica::driver::{Driver, DriverHandle, Logic};
+use rumormill_replica::trust::KeyProofs;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
@@ -75,8 +77,8 @@ impl Logic for NodeLogic {
         self.agent.engine()
     }
 
-    fn on_link_progress(&mut self, link: LinkId, now: Instant) {
-        self.agent.engine_mut(now).on_link_progress(link, now);
+    fn engine_mut(&mut self, now: Instant) -> &mut Engine<Store> {
+        self.agent.engine_mut(now)
     }
 
     fn handle(&mut self, input: Input, now: Instant) {
@@ -143,7 +145,7 @@ impl Logic for NodeLogic {
         if let Event::LinkUp { peer, .. } = &event
             && let Some(misconfiguration) = check_new_peer(self.engine(), peer)
         {
-            log::misconfigured(self.engine().id(), &misconfiguration);
+            misconfigured(self.engine().id(), &misconfiguration);
         }
         self.events.on_event(event, self.agent.engine(), now);
     }
@@ -161,9 +163,16 @@ impl Logic for NodeLogic {
     }
 }
 
-impl StoreCaller {
+pub(crate) trait CallAgent {
     /// Runs `call` with the agent and the current time.
-    pub(crate) async fn call_agent<T: Send + 'static>(
+    fn call_agent<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Agent, Instant) -> T + Send + 'static,
+    ) -> impl Future<Output = Result<T, Stopped>> + Send;
+}
+
+impl CallAgent for StoreCaller {
+    async fn call_agent<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut Agent, Instant) -> T + Send + 'static,
     ) -> Result<T, Stopped> {

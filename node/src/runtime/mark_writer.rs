@@ -1,9 +1,9 @@
 //! The task that saves start marks, so that the driver never waits for the disk.
 
-use super::logic::StoreCaller;
-use super::scheduling::Scheduling;
+use super::logic::{CallAgent, StoreCaller};
 use rumormill_agent::files::Files;
 use rumormill_agent::fleet::{MarkUpdate, RolloutStartMarks};
+use rumormill_replica::driver::scheduling::Scheduling;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

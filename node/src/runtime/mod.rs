@@ -1,7 +1,5 @@
 //! Runs an agent on tokio: the driver task, and the tasks that perform the agent's work.
 
-pub(crate) mod scheduling;
-pub(crate) mod driver;
 pub(crate) mod logic;
 pub(crate) mod uplink;
 pub mod events;
@@ -14,6 +12,6 @@ pub(crate) mod commit_task;
 pub(crate) mod mark_writer;
 pub(crate) mod check_runner;
 pub(crate) mod rate_limits;
-pub(crate) mod discovery;
 pub(crate) mod budget;
-mod dial_errors;
+#[cfg(test)]
+mod clock_tests;

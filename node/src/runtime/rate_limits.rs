@@ -2,12 +2,12 @@
 //!
 //! Requests lock a table directly, instead of calling the driver. The driver takes that lock for a bounded number of segments.
 
-use super::logic::{StoreCaller, StoreDriver};
-use crate::clock::Clock;
+use super::logic::{CallAgent, StoreCaller, StoreDriver};
 use crate::observability::subscription::Subscription;
 use rumormill_agent::tasks::rate_limit::{RateDecision, RateTable, UserHash};
 use rumormill_core::Duration;
 use rumormill_core::store::Key;
+use rumormill_replica::clock::Clock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;

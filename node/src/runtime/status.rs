@@ -2,9 +2,9 @@
 
 use super::disk::CommitHandle;
 use super::logic::StoreDriver;
-use crate::clock::unix_at;
 use rumormill_agent::observe;
 use rumormill_api::StatusView;
+use rumormill_replica::clock::unix_at;
 
 /// Returns the node's complete status.
 pub(crate) fn status(driver: &StoreDriver) -> StatusView {

@@ -1,11 +1,11 @@
 //! Performs the dials of a leaf, and carries its messages.
 
-use super::logic::StoreCaller;
+use super::logic::{CallAgent, StoreCaller};
 use crate::leaf_uplink::{LeafFile, dial_hub};
-use crate::net::connector::Connector;
 use bytes::Bytes;
-use rumormill_agent::Stopped;
 use rumormill_agent::fleet::{ConnectionId, UplinkInput, UplinkOutput};
+use rumormill_api::stopped::Stopped;
+use rumormill_replica::net::connector::Connector;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};

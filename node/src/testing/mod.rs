@@ -39,9 +39,6 @@
 //! Tokio advances a paused clock whenever all tasks wait, even for a real socket. Call the application's handlers directly, or
 //! leave the clock running.
 
-mod network;
-mod link;
-mod convergence;
 mod settings;
 mod cluster;
 

@@ -1,7 +1,6 @@
 //! The settings of a test cluster.
 
-use crate::builder::{Node, NodeBuilder};
-use rumormill_core::hash;
+use crate::builder::NodeBuilder;
 use std::fmt;
 
 type Configure = Box<dyn Fn(usize, NodeBuilder) -> NodeBuilder + Send + Sync>;
@@ -39,9 +38,7 @@ impl ClusterBuilder {
         self
     }
 
-    pub(super) fn node_builder(&self, index: usize, start_count: u64) -> NodeBuilder {
-        let random_seed = hash::part("node", &[self.seed, index as u64, start_count]);
-        let mut builder = Node::builder().name(format!("node-{index}")).random_seed(random_seed);
+    pub(super) fn configure_node(&self, index: usize, mut builder: NodeBuilder) -> NodeBuilder {
         if self.is_persistent {
             builder = builder.data_dir("memory");
         }

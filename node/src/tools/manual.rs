@@ -1,21 +1,22 @@
 //! A minimal gossip cluster for demonstrations. A few nodes share one string over real sockets, and gossip
 //! only on request.
 //!
-//! It shows that the driver works with any state type. It has no HTTP API, dashboard or periodic rounds.
+//! It has no HTTP API, dashboard or periodic rounds.
 
 use crate::builder::StartError;
-use crate::clock::Clock;
-use crate::handle::Stopped;
-use crate::http;
-use crate::net::address::gossip_address;
-use crate::os::sockets::ExclusiveListener;
-use crate::runtime::driver::{Driver, DriverHandle, Logic};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
-    Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, LinkId, Member, Members,
+    Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, Member, Members,
     MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
 };
+use rumormill_replica::Endpoint;
+use rumormill_replica::clock::Clock;
+use rumormill_replica::driver::{Driver, DriverHandle, Environment, Logic};
+use rumormill_replica::http::server;
+use rumormill_replica::net::address::gossip_address;
+use rumormill_replica::os::sockets::ExclusiveListener;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -83,8 +84,8 @@ impl Logic for TextLogic {
         &self.engine
     }
 
-    fn on_link_progress(&mut self, link: LinkId, now: Instant) {
-        self.engine.on_link_progress(link, now);
+    fn engine_mut(&mut self, _now: Instant) -> &mut Engine<Text> {
+        &mut self.engine
     }
 
     fn handle(&mut self, input: Input, now: Instant) {
@@ -144,14 +145,14 @@ impl ManualCluster {
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
             let logic = TextLogic { engine, events: sender.clone() };
-            let (driver, caller, acceptor) = Driver::new(logic, clock, None);
+            let (driver, caller, acceptor) = Driver::new(logic, Environment::real(clock), None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
             let stop = caller.clone();
             let done = serving.clone();
+            let endpoint = Endpoint::gossip_only(id.clone(), acceptor);
             tokio::spawn(async move {
-                let router = http::gossip_only_router(acceptor);
-                http::serve(socket, router, None, async move { stop.stop_requested().await }).await;
+                server::serve(socket, endpoint, None, async move { stop.stop_requested().await }).await;
                 done.close();
             });
             nodes.push(ManualNode { id, local_addr: local, caller, server_exit: serving });

@@ -3,12 +3,12 @@
 //! A leaf's key is derived from a fleet key, the cluster name and the leaf's identity. Both ends then run the proof of `proof`
 //! with that key, in other headers. The result is a [`LeafIdentity`] and never a `Credential`, so it grants no role.
 
-use super::key::{KEY_BYTES, Key, Keys};
-use super::proof::{DerivedKeys, expand, find_matching_key, to_header_value};
-use super::tls::ChannelBinding;
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
 use rumormill_agent::fleet::LeafIdentity;
+use rumormill_replica::trust::key::{KEY_BYTES, Key, Keys};
+use rumormill_replica::trust::proof::{DerivedKeys, expand, find_matching_key, to_header_value};
+use rumormill_replica::trust::tls::ChannelBinding;
 
 /// The header in which a leaf names itself, as `NAME:ID`.
 const IDENTITY: HeaderName = HeaderName::from_static("rumormill-leaf");

@@ -1,7 +1,7 @@
 //! The reasons that a typed value cannot be read or written.
 
-use rumormill_agent::Stopped;
 use rumormill_agent::keys::write::ChangeError;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::merge::MergeError;
 use rumormill_core::store::{InvalidKey, Key};
 

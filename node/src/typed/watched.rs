@@ -1,7 +1,7 @@
 //! The latest good value of something that changes.
 
 use super::error::ValueError;
-use rumormill_agent::Stopped;
+use rumormill_api::stopped::Stopped;
 use std::sync::Arc;
 use tokio::sync::watch;
 

@@ -104,8 +104,10 @@ impl Live {
     }
 
     pub(super) fn on_shortcut(&mut self, shortcut: Shortcut, ctx: &Context<Self>) {
+        let has_store = self.session.model.borrow().state_kind().is_none();
         match shortcut {
             Shortcut::Help => self.modal = Some(Modal::Help),
+            _ if !has_store => {}
             Shortcut::Search => page::focus(SEARCH_ID),
             Shortcut::Write => {
                 self.focus = Some(KEY_FIELD_ID);

@@ -7,10 +7,10 @@ use super::dial::{credentials, parse_address, recents};
 use super::member::BrowserNode;
 use super::model::gossip_tab::gossip_focus;
 use super::model::link::{Link, Tab};
-use super::model::nodes_tab::lab_copy;
-use super::model::nodes_tab::members;
+use super::model::nodes_tab::{lab_copy, members};
 use super::model::overview_tab::summary::partition_warning;
 use super::model::shortcuts;
+use super::model::sources::gossip::Focus;
 use super::model::sources::queries::Demand;
 use super::model::state::View;
 use super::msg::{Dismissal, Modal, Msg};
@@ -357,7 +357,8 @@ impl Component for Live {
         if let Some(status) = self.session.model.borrow().status.as_ref()
             && ctx.props().active
         {
-            page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));
+            let subject = status.state_kind.as_deref().unwrap_or(self.link.tab.title());
+            page::set_title(&format!("{subject} · {} · Rumormill", status.cluster));
         }
     }
 }
@@ -477,6 +478,10 @@ impl Live {
 
 /// Returns the data that the tab in `link` needs from the members.
 fn demand<'a>(link: &'a Link, view: &View) -> Demand<'a> {
+    if view.state_kind().is_some() {
+        let focus = Focus { member: link.member.as_ref(), takes_samples: true, ..Focus::default() };
+        return Demand { gossip: Some(focus), ..Demand::default() };
+    }
     let key = link.key.as_deref();
     let gossip = gossip_focus::focus(link, view);
     match link.tab {

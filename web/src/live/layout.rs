@@ -2,9 +2,9 @@
 
 use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
-use super::gossip::GossipTab;
+use super::gossip::{GossipTab, StateTab};
 use super::model::labels::Severity;
-use super::model::link::Tab;
+use super::model::link::{Link, Tab};
 use super::model::nodes_tab::members;
 use super::model::overview_tab::summary::{Summary, partition_warning};
 use super::model::state::View;
@@ -54,10 +54,14 @@ impl Live {
                 { self.notices(&screen, now_ms) }
                 if has_data {
                     <div class={classes!("live-content", (!view.is_current()).then_some("is-stale"))} id={CONTENT_ID} tabindex="-1"
-                        data-testid="live-content-area" data-tab={self.link.tab.as_str()}>
-                        { self.tab(&screen) }
-                        // The editor keeps an unsaved value while another tab is shown.
-                        <KeysTab screen={Rc::clone(&screen)} />
+                        data-testid="live-content-area" data-tab={screen.link.tab.as_str()}>
+                        if view.state_kind().is_some() {
+                            <StateTab screen={Rc::clone(&screen)} />
+                        } else {
+                            { self.tab(&screen) }
+                            // The editor keeps an unsaved value while another tab is shown.
+                            <KeysTab screen={Rc::clone(&screen)} />
+                        }
                     </div>
                 } else {
                     <div class="live-cards">
@@ -91,7 +95,12 @@ impl Live {
         let claims = claims.unwrap_or(Claims { role, name: String::new(), prefixes: Vec::new() });
         Screen {
             model: Rc::clone(&self.session.model),
-            link: self.link.clone(),
+            // A node without a store has only the stage.
+            link: if view.state_kind().is_some() {
+                Link { tab: Tab::Gossip, view: None, ..self.link.clone() }
+            } else {
+                self.link.clone()
+            },
             summary: Summary::new(view, &rows),
             rows,
             closed_tabs,
@@ -181,7 +190,12 @@ impl Live {
             None => Html::default(),
             Some(Modal::Undo(undo)) => undo_dialog(screen, undo),
             Some(Modal::AbortRollout { key, id }) => abort_dialog(screen, key, id),
-            Some(Modal::Help) => help(page::single_keys(), screen.on.reform(Msg::SingleKeys), onclose),
+            Some(Modal::Help) => help(
+                screen.view().state_kind().is_none(),
+                page::single_keys(),
+                screen.on.reform(Msg::SingleKeys),
+                onclose,
+            ),
             Some(Modal::Configure) => {
                 html! { <Configure screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }
             }
@@ -208,7 +222,8 @@ fn tab_bar(screen: &Screen) -> Html {
             </a>
         }
     };
-    html! { <nav class="live-tabs" aria-label="Cluster">{ for Tab::ALL.map(tab) }</nav> }
+    let tabs = if screen.view().state_kind().is_some() { &[Tab::Gossip][..] } else { &Tab::ALL };
+    html! { <nav class="live-tabs" aria-label="Cluster">{ for tabs.iter().copied().map(tab) }</nav> }
 }
 
 /// Renders the notice for a recording from which members are missing.

@@ -284,7 +284,7 @@ impl Session {
 
     fn poll_http(&self) {
         let mut view = self.model.borrow_mut();
-        if !view.is_current() {
+        if !view.is_current() || view.state_kind().is_some() {
             return;
         }
         let writes = view.writes_at(u64::MAX);

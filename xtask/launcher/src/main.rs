@@ -5,7 +5,7 @@
 
 #[path = "../../../node/src/bin/rumormill/os/browser.rs"]
 mod browser;
-#[path = "../../../node/src/http/content_type.rs"]
+#[path = "../../../crates/replica/src/http/content_type.rs"]
 mod content_type;
 mod os;
 mod server;

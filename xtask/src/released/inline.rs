@@ -1,46 +1,88 @@
-//! Makes `agent` a private module of `node` in the copy that the API comparison reads.
+//! Makes the code that `node` re-exports from other packages its own, in the copy that the API comparison reads.
 //!
-//! cargo-semver-checks does not follow a re-export from another package. It would report the released types that live in
-//! `agent` as missing, and would not compare their variants, fields and traits.
+//! cargo-semver-checks does not follow a re-export from another package. It would report the released types that live
+//! there as missing, and would not compare their variants, fields and traits.
 
 use anyhow::{Context, Result};
 use std::collections::BTreeMap;
 
 const DEPENDENCIES: &str = "\n[dependencies]\n";
 
+/// Each package that becomes a private module of `node`: its directory, and the name of that module.
+const PACKAGES: [(&str, &str); 2] = [("crates/agent", "agent"), ("crates/replica", "replica")];
+
+/// The modules of `api` that do so. `node` had their types in 0.7.0.
+const API_MODULES: [&str; 3] = ["access", "prefix", "stopped"];
+
 /// Changes the files of the project, which are keyed by their relative paths.
-pub(super) fn inline_agent(files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> {
+pub(super) fn inline_reexports(files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> {
     let mut changed = BTreeMap::new();
     for (path, bytes) in files.iter().filter(|(path, _)| path.ends_with(".rs")) {
-        let code = str::from_utf8(bytes)?;
-        if let Some(name) = path.strip_prefix("crates/agent/src/") {
-            let name = if name == "lib.rs" { "mod.rs" } else { name };
-            changed.insert(format!("node/src/agent/{name}"), code.replace("crate::", "crate::agent::"));
-        } else if path.starts_with("node/src/") {
-            changed.insert(path.clone(), code.replace("rumormill_agent::", "crate::agent::"));
+        if let Some((path, code)) = move_into_node(path, str::from_utf8(bytes)?) {
+            changed.insert(path, redirect_paths(code));
         }
     }
-    let root = changed.get_mut("node/src/lib.rs").context("node has no library")?;
-    // Some of the agent's items and match arms are unused within one package.
-    *root = format!("#![allow(warnings)]\n{root}mod agent;\n");
-
     let read =
-        |path| Ok::<_, anyhow::Error>(str::from_utf8(files.get(path).context("a manifest is missing")?)?);
+        |path: &str| Ok::<_, anyhow::Error>(str::from_utf8(files.get(path).context("a file is missing")?)?);
+    let mut manifest = read("node/Cargo.toml")?
+        .replace("\n[features]\ndefault = [", "\n[features]\nobservers = []\ndefault = [\"observers\", ");
+    let root = changed.get_mut("node/src/lib.rs").context("node has no library")?;
+    // Some items and match arms are unused within one package.
+    *root = format!("#![allow(warnings)]\n{root}");
+    for (directory, module) in PACKAGES {
+        *root += &format!("mod {module};\n");
+        manifest = add_dependencies(&manifest, read(&format!("{directory}/Cargo.toml"))?)?;
+    }
+    for module in API_MODULES {
+        *root += &format!("mod {module};\n");
+    }
+    changed.insert("node/Cargo.toml".into(), manifest);
     changed.insert(
-        "node/Cargo.toml".into(),
-        add_dependencies(read("node/Cargo.toml")?, read("crates/agent/Cargo.toml")?)?,
+        "node/src/assets/no-page.html".into(),
+        read("crates/replica/assets/no-page.html")?.to_owned(),
     );
     files.extend(changed.into_iter().map(|(path, text)| (path, text.into_bytes())));
     Ok(())
 }
 
+/// Returns the path and the code that a file has in `node`, if it belongs there.
+fn move_into_node(path: &str, code: &str) -> Option<(String, String)> {
+    for (directory, module) in PACKAGES {
+        if let Some(name) = path.strip_prefix(&format!("{directory}/src/")) {
+            let name = if name == "lib.rs" { "mod.rs" } else { name };
+            return Some((
+                format!("node/src/{module}/{name}"),
+                code.replace("crate::", &format!("crate::{module}::")),
+            ));
+        }
+    }
+    if let Some(name) = path.strip_prefix("crates/api/src/")
+        && API_MODULES.iter().any(|module| name.starts_with(module))
+    {
+        return Some((format!("node/src/{name}"), code.to_owned()));
+    }
+    // The root declares `prefix` itself.
+    path.starts_with("node/src/")
+        .then(|| (path.to_owned(), code.replace("#[doc(hidden)]\npub use rumormill_api::prefix;\n", "")))
+}
+
+fn redirect_paths(mut code: String) -> String {
+    for (_, module) in PACKAGES {
+        code = code.replace(&format!("rumormill_{module}::"), &format!("crate::{module}::"));
+    }
+    for module in API_MODULES {
+        code = code.replace(&format!("rumormill_api::{module}::"), &format!("crate::{module}::"));
+    }
+    code
+}
+
 /// Adds the dependencies of the manifest `other` that `manifest` does not have.
 fn add_dependencies(manifest: &str, other: &str) -> Result<String> {
-    let (_, table) = other.split_once(DEPENDENCIES).context("the agent has no dependencies")?;
+    let (_, table) = other.split_once(DEPENDENCIES).context("the package has no dependencies")?;
     let mut added = DEPENDENCIES.to_owned();
     for line in table.lines().take_while(|line| !line.starts_with('[')) {
         if manifest.lines().all(|existing| key_of(existing) != key_of(line)) {
-            added += &format!("{line}\n");
+            added += &format!("{}\n", line.replace(", optional = true", ""));
         }
     }
     Ok(manifest.replacen(DEPENDENCIES, &added, 1))

@@ -2,7 +2,7 @@
 
 use crate::fleet::{HubOutput, MarkUpdate, UplinkOutput};
 use crate::services::CheckJob;
-use crate::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_core::TraceEvent;
 use rumormill_rollout::RolloutId;
 use std::collections::BTreeMap;

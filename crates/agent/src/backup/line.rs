@@ -3,8 +3,8 @@
 use crate::keys::convert::entry_from_reading;
 use crate::keys::fleet::chunks::{ChunkHash, manifest_in_json};
 use crate::keys::reserved::Family;
-use crate::tokens::TokenId;
 use data_encoding::BASE64;
+use rumormill_api::access::TokenId;
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
 use rumormill_core::store::{JsonForm, Key, Reading, to_compact_json};

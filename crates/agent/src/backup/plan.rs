@@ -7,7 +7,7 @@ use super::line::{BackupLine, StoredEntry, array_elements, canonical_text, count
 use super::parser::BackupKey;
 use crate::keys::fleet::chunks::{ChunkHash, manifest_in_json};
 use crate::keys::write::{APPENDED_VALUES_MAX, Condition, TTL_MAX};
-use crate::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{InvalidValue, Limits};

@@ -1,8 +1,8 @@
 //! The errors of history and rollback calls.
 
-use crate::error::Stopped;
 use crate::keys::write::ChangeError;
 use rumormill_api::shell::shell_word;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 use rumormill_core::store::{InvalidKey, Kind};
 use std::fmt;

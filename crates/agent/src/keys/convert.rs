@@ -1,34 +1,13 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{Catalog, EntryView, InstanceView, MemberList, MemberView, ReportView};
+use rumormill_api::views::{format_hash, members};
+use rumormill_api::{Catalog, EntryView, InstanceView, MemberList};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::wire::StatusReport;
-use rumormill_core::{Engine, Instant, Kind, NodeId, State, Status, Store};
+use rumormill_core::{Engine, Instant, Kind, Status, Store};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
-use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
-
-/// The crate version, as reported by the API and the metrics.
-pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-pub fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
-    let linked = engine.linked_peers();
-    let unanswered: BTreeMap<&NodeId, Instant> = engine.unanswered().collect();
-    let view = |member: &rumormill_core::Member| {
-        let mut view =
-            MemberView::new(member.id.clone(), member.status, member.generation, member.incarnation);
-        view.tags = member.tags().cloned().unwrap_or_default();
-        view.address = member.address.as_ref().map(ToString::to_string);
-        view.is_self = member.id == *engine.id();
-        view.linked = linked.contains(&member.id);
-        view.unanswered_ms = unanswered.get(&member.id).map(|since| now.since(*since).as_millis());
-        view.report = engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report));
-        view
-    };
-    engine.members().iter().map(view).collect()
-}
 
 pub fn member_list(engine: &Engine<Store>, now: Instant) -> MemberList {
     let mut list = MemberList::default();
@@ -52,21 +31,6 @@ pub fn catalog(engine: &Engine<Store>, now: Instant) -> Catalog {
         }
     }
     catalog
-}
-
-fn report_view(engine: &Engine<Store>, at: Instant, report: &StatusReport) -> ReportView {
-    let mut view = ReportView::default();
-    view.at_us = engine.state().unix(at).as_micros();
-    view.version = report.version;
-    view.store = format_hash(report.store.0);
-    view.in_sync = report.store == engine.state().version().hash;
-    view.active = report.active;
-    view.known = report.known;
-    view.sent_messages = report.sent_messages;
-    view.sent_bytes = report.sent_bytes;
-    view.throttled = report.throttled;
-    view.tokens = report.tokens;
-    view
 }
 
 /// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
@@ -141,9 +105,4 @@ fn entry_version(view: &Entry) -> String {
     let mut text = Vec::with_capacity(view.value.0.get().len() + 512);
     serde_json::to_writer(&mut text, view).expect("an entry always encodes");
     format_hash(xxh3_64(&text))
-}
-
-/// Formats a hash for the API.
-pub fn format_hash(hash: u64) -> String {
-    format!("{hash:016x}")
 }

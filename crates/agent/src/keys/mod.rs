@@ -1,7 +1,5 @@
 //! The rules for the keys of the store: their names, the writes that clients can make, and the limits on their size.
 
-pub mod prefix;
-pub mod scope;
 pub mod reserved;
 pub mod convert;
 pub mod capacity;

@@ -1,9 +1,11 @@
 //! The changes that a client can make to a key, and their validation.
 
-use crate::error::{FlushError, NotReady, Stopped};
+use crate::error::{FlushError, NotReady};
 use crate::keys::capacity::{ExceededLimit, Growth};
 use crate::keys::convert::Entry;
 use crate::keys::reserved::is_reserved;
+use rumormill_api::sample::WRITER_RANDOM_BITS;
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{EntryView, exact};
 use rumormill_core::membership::member::AHEAD_MAX;
 use rumormill_core::store::{
@@ -11,8 +13,6 @@ use rumormill_core::store::{
 };
 use rumormill_core::{Engine, Generation, Instant, Kind, Status, Writer};
 use std::time::Duration;
-
-pub use rumormill_api::sample::WRITER_RANDOM_BITS;
 
 /// Returns the generation of a node that starts at `start_unix_ms`, and whose store writes as `writer`.
 ///

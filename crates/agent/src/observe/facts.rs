@@ -1,6 +1,6 @@
 //! Queries for the writes that a store has applied.
 
-use crate::keys::write::WRITER_RANDOM_BITS;
+use rumormill_api::sample::WRITER_RANDOM_BITS;
 use rumormill_api::{FactList, SeenView};
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, Writer};

@@ -20,5 +20,5 @@ pub use queries::{evaluate, find_write_arrival, to_json, to_reply};
 pub use sample::take_sample;
 pub use settings::{patch_tuning, tuning_to_json};
 pub use source::{ClockOffsetEstimate, QueryError, QuerySource, member_address};
-pub use status::{SURVEY_INTERVAL, SURVEYED, add_status_details, status};
+pub use status::{add_status_details, status};
 pub use trace::{RECENT_MAX, TraceBuffer};

@@ -4,11 +4,10 @@ use super::facts::FactFilter;
 use super::source::{QueryError, QuerySource};
 use crate::keys::convert::Entry;
 use rumormill_api::sample::{
-    Activity, CHANGES_MAX, Cursor, KeyChange, MESSAGES_MAX, Sample, SampleRequest, SampledEntry,
-    SampledValue, SentMessage, VALUE_BYTES_MAX, WriteId,
+    Activity, CHANGES_MAX, Cursor, KeyChange, Sample, SampleRequest, SampledEntry, SampledValue,
+    VALUE_BYTES_MAX, WriteId,
 };
 use rumormill_core::store::{Fact, FactRecord, Key};
-use rumormill_core::{Event, TraceEvent, TraceRecord};
 
 /// Returns the reply to `request`. The caller checks that the observer may read the key.
 ///
@@ -16,16 +15,7 @@ use rumormill_core::{Event, TraceEvent, TraceRecord};
 /// Fails if the key is invalid, or the member does not respond.
 pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> Result<Sample, QueryError> {
     let status = source.status().await?;
-    let mut sample = Sample {
-        strategy: status.tuning.strategy,
-        limiter: status.tuning.limiter,
-        tokens: status.totals.tokens,
-        deferred: status.totals.throttled,
-        entry: None,
-        subject_status: None,
-        activity: None,
-        demo: None,
-    };
+    let mut sample = Sample::new(&status);
     if let Some(key) = &request.key {
         let key = Key::new(key).map_err(|error| QueryError(error.to_string()))?;
         sample.entry = source.entries(&key).await?.into_iter().next().map(to_sampled_entry);
@@ -47,40 +37,18 @@ async fn read_activity(
     after: Cursor,
     at_us: u64,
 ) -> Result<Activity, QueryError> {
-    let mut cursor = after;
-    let records = source.trace(Some(after.trace_us)).await?;
-    if let Some(newest) = records.last() {
-        cursor.trace_us = newest.at.as_micros();
-    }
-    let new_records = records.iter().rev().take_while(|record| record.at.as_micros() > after.trace_us);
-    let mut messages: Vec<SentMessage> =
-        new_records.filter_map(to_sent_message).take(MESSAGES_MAX + 1).collect();
-    // The first sample finds the messages of earlier observers, which need not have been frequent.
-    let is_truncated = messages.len() > MESSAGES_MAX && after.trace_us > 0;
-    messages.truncate(MESSAGES_MAX);
-    messages.reverse();
-
-    let mut changes = Vec::new();
+    let mut activity = Activity::new(&source.trace(Some(after.trace_us)).await?, after, at_us);
     if let Some(key) = key {
         let filter = FactFilter { after_us: Some(after.facts_us), ..FactFilter::default() };
         let facts = source.replication_facts(filter).await?.records;
         if let Some(newest) = facts.last() {
-            cursor.facts_us = newest.at.as_micros();
+            activity.cursor.facts_us = newest.at.as_micros();
         }
-        changes =
+        activity.changes =
             facts.iter().rev().filter_map(|record| to_key_change(record, key)).take(CHANGES_MAX).collect();
-        changes.reverse();
+        activity.changes.reverse();
     }
-    Ok(Activity { at_us, cursor, messages, is_truncated, changes })
-}
-
-fn to_sent_message(record: &TraceRecord) -> Option<SentMessage> {
-    let TraceEvent::Node(Event::Sent { to: Some(to), kind, .. }) = &record.event else { return None };
-    // The traffic that dashboards cause would make an idle cluster look busy.
-    if kind.is_for_observers() {
-        return None;
-    }
-    Some(SentMessage { at_us: record.at.as_micros(), to: to.clone(), kind: *kind })
+    Ok(activity)
 }
 
 fn to_key_change(record: &FactRecord, wanted: &str) -> Option<KeyChange> {
@@ -99,5 +67,5 @@ fn to_sampled_entry(entry: Entry) -> SampledEntry {
     } else {
         SampledValue::Json(entry.value)
     };
-    SampledEntry { value, version: entry.version, stamp_us: entry.stamp_us }
+    SampledEntry { value, version: entry.version, stamp_us: entry.stamp_us, writes: None }
 }

@@ -1,8 +1,8 @@
 //! The interface through which a query reads the data of a member.
 
 use super::facts::FactFilter;
-use crate::error::Stopped;
 use crate::keys::convert::Entry;
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{FactList, IncidentList, InstanceList, MemberView, MinuteList, SeenView, StatusView};
 use rumormill_core::store::Key;
 use rumormill_core::{Address, Engine, NodeId, Store, TraceRecord, Writer};

@@ -1,9 +1,9 @@
 //! Announces a restore, and decides what happens to the nodes whose data is older than it.
 
 use super::session::{Request, Session, call, require_disk, require_ready, save};
-use crate::error::Stopped;
 use crate::keys::write::ChangeError;
 use rumormill_api::held::{Decision, HeldView};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 
 /// Precedes the writes of a restore. From then on, the cluster holds back nodes whose data is older than the cluster itself.

@@ -1,11 +1,12 @@
 //! Changes this node's service instances and their checks.
 
 use super::session::{Request, Session, call};
-use crate::error::{FlushError, Stopped};
+use crate::error::FlushError;
 use crate::services::{
     CheckDefinition, InstanceError, MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK, PublishError, Registered,
     Registration, ServiceRegistry,
 };
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service};
 
 /// Adds or replaces an instance, and waits for the disk if it is or was persistent.

@@ -3,9 +3,10 @@
 use super::session::{Request, Session, call, save_regardless};
 use crate::LOG_TARGET;
 use crate::agent::Agent;
-use crate::error::{ForgetNodeError, Stopped};
+use crate::error::ForgetNodeError;
 use crate::fleet::{forget_hub, remove_machine};
 use crate::services::PublishError;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::{ForgetError, LEAVE_GRACE};
 use rumormill_core::{Duration, Instant, NodeId, Tags};
 use tracing::warn;

@@ -4,7 +4,7 @@ use super::fleet::abort;
 use super::session::{Request, Session, call, save_regardless};
 use crate::keys::reserved::Family;
 use crate::keys::write::{Change, ChangeError};
-use crate::tokens::{TOKEN_LIFETIME_MAX, TokenId};
+use rumormill_api::access::{TOKEN_LIFETIME_MAX, TokenId};
 use rumormill_api::rollouts::RevokedRollouts;
 use rumormill_rollout::{self as rollout, Starter};
 

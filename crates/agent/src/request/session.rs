@@ -1,9 +1,10 @@
 //! The interface between a request and the driver.
 
 use crate::agent::Agent;
-use crate::error::{FlushError, NotReady, Stopped};
+use crate::error::{FlushError, NotReady};
 use crate::keys::write::ChangeError;
 use crate::services::InstanceError;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};
 use std::sync::Arc;

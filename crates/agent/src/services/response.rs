@@ -1,7 +1,7 @@
 //! The results of requests that change instances.
 
 use super::host::address_warning;
-use crate::error::Stopped;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{Instance, InvalidMetadata, service_name};
 
 /// An error from publishing a service or tags. Nothing was changed.

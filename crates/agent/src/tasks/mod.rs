@@ -1,5 +1,4 @@
-//! The decisions of the tasks that a driver runs next to the agent: commits, the resolution of seeds, and rate limits.
+//! The decisions of the tasks that a driver runs next to the agent: commits and rate limits.
 
 pub mod commit;
-pub mod seeds;
 pub mod rate_limit;

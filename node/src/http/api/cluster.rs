@@ -5,8 +5,6 @@
 use super::sse;
 use crate::client::declare_limit;
 use crate::handle::NodeHandle;
-use crate::http::auth::admission::Admission;
-use crate::http::auth::authorization::Permissions;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, PathParams, QueryString};
 use crate::http::routes::{Routes, endpoint};
@@ -19,6 +17,8 @@ use axum::{Extension, Json};
 use futures_util::StreamExt;
 use rumormill_api::{Catalog, OwnerList, Role};
 use rumormill_core::store::Key;
+use rumormill_replica::http::auth::admission::Admission;
+use rumormill_replica::http::auth::authorization::Permissions;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
 use std::sync::Arc;

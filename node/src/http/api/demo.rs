@@ -1,6 +1,6 @@
 //! The routes through which the dashboard controls a demo. Only a node that was given [`DemoControls`] has them.
 
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, PathParams, QueryString, problem};
 use crate::http::routes::Routes;
@@ -14,6 +14,7 @@ use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::stage::StageView;
 use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_api::exact::Json as JsonText;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 use std::collections::BTreeMap;
 use std::error::Error;

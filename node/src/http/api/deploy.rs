@@ -5,12 +5,12 @@
 use super::chunks::{RESTRICTED_CHUNKS, parse_hash};
 use super::rollouts::respond_if_still_authorized;
 use crate::archive::{ArchiveError, Chunks, Contents, Files, hash_chunk};
-use crate::http::auth::authorization::{AttributedHandle, Permissions};
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{
     Body, Failure, PathParams, missing_chunks_error, over_budget_error, problem, unmapped_error,
 };
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::AttributedHandle;
 use crate::read::{ScopedReader, admit_response};
 use crate::runtime::gate::SyncRequirement;
 use axum::http::StatusCode;
@@ -24,6 +24,7 @@ use rumormill_api::Role;
 use rumormill_api::chunks::{ChunkUpload, MissingChunks, PlannedUpload};
 use rumormill_api::deployments::{BundleDiff, DeployRequest, DeployStart, DiffRequest};
 use rumormill_core::store::Key;
+use rumormill_replica::http::auth::authorization::Permissions;
 use tokio::sync::Semaphore;
 
 /// Maximum size of the files whose lines a diff shows. Any two archives without chunks fit.

@@ -3,21 +3,21 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use crate::handle::NodeHandle;
-use crate::http::auth::authorization::AttributedHandle;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{self, Failure, PathParams, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::AttributedHandle;
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::Stopped;
 use rumormill_agent::keys::write::{Condition, ValidatedChange};
 use rumormill_agent::request::{BeginRestore, DecideError, DecideHeld, DismissHold};
 use rumormill_api::held::{DecisionBody, HeldView, ReplacedValues};
 use rumormill_api::restores::{AppendBody, RestoreStart};
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{Role, SetChanged};
 use serde::Deserialize;
 use tokio::task::spawn_blocking;

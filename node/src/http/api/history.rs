@@ -4,10 +4,10 @@
 
 use super::history_common::{HistoryQuery, history_failure, validate_limit};
 use crate::handle::NodeHandle;
-use crate::http::auth::authorization::AttributedHandle;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Body, Failure, PathParams, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::AttributedHandle;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;

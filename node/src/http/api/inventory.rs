@@ -3,8 +3,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::rollouts::respond_if_still_authorized;
-use crate::http::auth::authorization::{AffectedKeys, Permissions};
-use crate::http::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Body, Failure, PathParams, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
 use crate::read::ScopedReader;
@@ -17,6 +16,7 @@ use rumormill_api::Role;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::reports::{ReportBody, ReportResponse};
 use rumormill_core::NodeId;
+use rumormill_replica::http::auth::authorization::{AffectedKeys, AllowedClients, Permissions};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

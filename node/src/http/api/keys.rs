@@ -6,10 +6,10 @@
 use super::condition::{ReadPreconditions, WritePrecondition, entry_response};
 use super::{listing, peers};
 use crate::handle::NodeHandle;
-use crate::http::auth::authorization::{AttributedHandle, select_keys_in_scope};
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::{AttributedHandle, select_keys_in_scope};
 use crate::read::{KeyScan, ScopedReader};
 use crate::runtime::disk::FlushError;
 use crate::runtime::gate::SyncRequirement;

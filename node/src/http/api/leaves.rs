@@ -3,11 +3,10 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use crate::handle::NodeHandle;
-use crate::http::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Body, Failure, PathParams, QueryString, parse_member_name, problem};
 use crate::http::routes::{Routes, endpoint};
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::random::secure_random_bytes;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -15,6 +14,8 @@ use rumormill_agent::fleet::LeafIdentity;
 use rumormill_agent::request::{GrantLeaf, LeafError, RemoveLeaf, RestoreLeaves};
 use rumormill_api::Role;
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRecords, LeafRemoval, NewLeaf, RestoredLeaves};
+use rumormill_replica::http::auth::authorization::AllowedClients;
+use rumormill_replica::trust::random::secure_random_bytes;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

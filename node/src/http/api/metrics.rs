@@ -13,8 +13,8 @@ use axum::response::IntoResponse;
 use prometheus::{
     Gauge, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
-use rumormill_agent::keys::convert::VERSION;
 use rumormill_api::incidents::DeploymentIncident;
+use rumormill_api::views::VERSION;
 use rumormill_core::engine::{SyncState, TrafficCounters};
 use rumormill_core::{CloseCode, MessageKind, State as _, Status};
 use std::time::SystemTime;

@@ -33,17 +33,17 @@ pub(super) mod sse;
 pub(super) mod trace;
 pub(super) mod watch;
 
-use super::auth::authentication::Authenticator;
-use super::auth::authorization::AttributedHandle;
-use super::auth::codes::CODE_LIFETIME;
-use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, parse_member_name, problem};
 use super::routes::{Routes, endpoint};
+use super::scope::AttributedHandle;
+use rumormill_replica::http::auth::authentication::Authenticator;
+use rumormill_replica::http::auth::authorization::AllowedClients;
+use rumormill_replica::http::auth::codes::CODE_LIFETIME;
 
 use crate::handle::{LeaveOutcome, NodeHandle};
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
@@ -52,6 +52,7 @@ use rumormill_api::{
     CodeBody, CodeView, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody,
     Role, StatusView,
 };
+use rumormill_replica::trust::{Claims, InvalidTokenId, TokenId};
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;

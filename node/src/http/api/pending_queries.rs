@@ -1,10 +1,10 @@
 //! The queries of one observer that are in progress, and the limit on the large replies that they keep in memory.
 
 use crate::read::ScopedReader;
-use crate::trust::Credential;
 use bytes::Bytes;
 use rumormill_api::exact::{Reply, ServerMessage};
 use rumormill_core::NodeId;
+use rumormill_replica::trust::Credential;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;

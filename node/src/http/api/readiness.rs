@@ -3,7 +3,6 @@
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
 use crate::handle::NodeHandle;
-use crate::http::auth::authorization::Permissions;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, not_ready, problem};
 use crate::http::routes::{Routes, endpoint};
@@ -16,6 +15,7 @@ use rumormill_agent::NotComplete;
 use rumormill_agent::request::AcceptDataLoss;
 use rumormill_api::{Role, SyncView};
 use rumormill_core::engine::SyncState;
+use rumormill_replica::http::auth::authorization::Permissions;
 
 pub(in crate::http) fn routes() -> Routes {
     let policy = RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations);

@@ -4,10 +4,10 @@
 
 use super::history_common::{HistoryQuery, history_failure, validate_limit};
 use super::rollouts::respond_if_still_authorized;
-use crate::http::auth::authorization::AttributedHandle;
-use crate::http::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Body, Failure, PathParams, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::AttributedHandle;
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
@@ -16,6 +16,7 @@ use rumormill_agent::RevisionError;
 use rumormill_agent::keys::write::parse_client_key;
 use rumormill_agent::request::RollBackBundle;
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView, RevisionList};
+use rumormill_replica::http::auth::authorization::AllowedClients;
 
 pub(in crate::http) fn routes() -> Routes {
     // The write role is not enough, because old bundles can contain old secrets.

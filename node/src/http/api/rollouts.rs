@@ -4,10 +4,10 @@
 
 use crate::handle::NodeHandle;
 use crate::handle::consumers::PollError;
-use crate::http::auth::authorization::{AttributedHandle, Permissions};
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Body, Failure, PathParams, QueryString, problem, unmapped_error};
 use crate::http::routes::{Routes, endpoint};
+use crate::http::scope::AttributedHandle;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::rollouts::RolloutError;
 use crate::runtime::gate::SyncRequirement;
@@ -20,6 +20,7 @@ use rumormill_api::Role;
 use rumormill_api::rollouts::{
     ConsumerBody, ConsumerView, RolloutList, RolloutRequest, RolloutStart, RolloutView,
 };
+use rumormill_replica::http::auth::authorization::Permissions;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

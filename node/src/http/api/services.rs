@@ -10,7 +10,6 @@ use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{
     Body, Failure, PathParams, QueryString, no_such_service, problem, unmapped_error,
 };
-use crate::http::requests::{RemoteAddr, Tunnelled};
 use crate::http::routes::{Routes, endpoint};
 use crate::runtime::disk::FlushError;
 use crate::runtime::gate::SyncRequirement;
@@ -24,6 +23,7 @@ use rumormill_agent::services::Registration;
 use rumormill_agent::services::network_checks::CheckRequester;
 use rumormill_api::{HeartbeatBody, InstanceBody, InstanceList, Problem, Role};
 use rumormill_core::{Instance, service_name};
+use rumormill_replica::http::remote::{RemoteAddr, Tunnelled};
 use std::sync::Arc;
 
 /// Maximum number of instance IDs that an error message suggests.

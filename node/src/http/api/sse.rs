@@ -2,16 +2,16 @@
 //! keep-alives, and ends when its token or key becomes invalid.
 
 use crate::client::KEEP_ALIVE_INTERVAL;
-use crate::http::auth::admission::Admission;
-use crate::http::auth::authorization::Permissions;
-use crate::http::problem::connection_limit_response;
 use crate::read::json;
-use crate::trust::invalidated;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
+use rumormill_replica::http::auth::admission::Admission;
+use rumormill_replica::http::auth::authorization::Permissions;
+use rumormill_replica::http::problem::connection_limit_response;
+use rumormill_replica::trust::invalidated;
 use std::convert::Infallible;
 use tokio::time::timeout;
 

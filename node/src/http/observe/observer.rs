@@ -1,110 +1,57 @@
 //! The connection of one observer: sends the node's state and its changes.
 
-use super::close_reason::CloseReason;
 use crate::handle::NodeHandle;
 use crate::http::api::peers::MemberCache;
 use crate::http::api::pending_queries::{PendingQueries, QueryResult};
 use crate::http::api::trace;
-use crate::http::auth::authentication::Authenticator;
-use crate::http::auth::authorization::Permissions;
-use crate::http::fragments::send_in_fragments;
-use crate::http::quota::Permit;
-use crate::http::upgrade::{Socket, close};
-use crate::net::address::is_loopback;
+use crate::http::scope::client_reader;
 use crate::observability::subscription::Subscription;
 use crate::read::{KeyScan, ReadInterrupted, ScopedReader};
 use crate::runtime::events::WatchFrom;
 use crate::runtime::status::brief_status;
-use crate::trust::while_valid;
-use bytes::Bytes;
-use futures_util::{FutureExt, SinkExt, StreamExt};
-use rumormill_agent::keys::convert;
 use rumormill_api::exact::{EntryView, ServerMessage};
-use rumormill_api::{Gone, MemberView, StatusView};
-use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
-use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use rumormill_api::{Gone, MemberView, StatusView, views};
+use rumormill_core::TraceRecord;
+use rumormill_replica::http::observer::{CloseReason, Session, Wakeup, text_message};
+use rumormill_replica::trust::while_valid;
+use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::broadcast::{self, error::TryRecvError};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
-use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
-
-/// Minimum interval between updates.
-const TICK: Duration = Duration::from_millis(100);
-
-/// Maximum interval between updates.
-const HEARTBEAT: Duration = Duration::from_secs(1);
-
-/// Interval between WebSocket pings. Browsers respond to them automatically.
-const PING_INTERVAL: Duration = Duration::from_secs(15);
-
-/// Time limit for an observer to respond to a ping (three ping intervals). It is then disconnected to free
-/// its slot.
-const SILENCE_MAX: Duration = Duration::from_secs(45);
-
-/// Maximum number of members for which an observer gets a failover token.
-const PASSES_MAX: usize = 64;
 
 /// Maximum number of trace records in one message.
 const TRACE_BATCH_MAX: usize = 512;
 
-/// Time limit for a write to an observer that is not reading. The observer is then disconnected.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
-
-pub(super) async fn serve_observer(
-    node: NodeHandle,
-    socket: Socket,
-    authenticator: Authenticator,
-    permissions: Permissions,
-    badge: Option<String>,
-    permit: Permit,
-) -> CloseReason {
-    let mut observer = match Observer::start(node, socket, authenticator, permissions).await {
-        Ok(observer) => observer,
-        Err(error) => return error.into(),
+pub(super) async fn serve_observer(node: NodeHandle, mut session: Session, badge: Option<String>) {
+    let credential = session.permissions.credential.clone();
+    let reason = match Observer::start(node, &mut session).await {
+        Ok(mut observer) => match while_valid(credential.as_ref(), observer.run(badge)).await {
+            Ok(Err(reason)) => reason,
+            Err(_) => CloseReason::Invalidated,
+        },
+        Err(error) => error.into(),
     };
-    let credential = observer.permissions.credential.clone();
-    let end = match while_valid(credential.as_ref(), observer.run(badge)).await {
-        Ok(Err(end)) => end,
-        Err(_) => CloseReason::Invalidated,
-    };
-    let mut socket = observer.socket;
-    if let CloseReason::NodeStops = end {
-        let node = observer.node.id().clone();
-        let reason = "the node is stopping".to_owned();
-        let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
-        // The observer may already have disconnected.
-        let _ = timeout(crate::net::link::CLOSE_TIMEOUT, goodbye).await;
-    }
-    let code = if let CloseReason::BadRequest = end { CloseCode::Malformed } else { CloseCode::GoingAway };
-    close(&mut socket, code, end.as_str()).await;
-    drop(permit);
-    end
+    session.close(reason).await;
 }
 
-enum Never {}
+impl From<ReadInterrupted> for CloseReason {
+    fn from(error: ReadInterrupted) -> Self {
+        match error {
+            ReadInterrupted::Stopped(_) => Self::NodeStops,
+            ReadInterrupted::Invalidated(_) => Self::Invalidated,
+            ReadInterrupted::Withdrawn => Self::Withdrawn,
+            ReadInterrupted::Overrun => Self::Slow,
+        }
+    }
+}
 
-pub(super) struct Observer {
+pub(super) struct Observer<'a> {
     pub(super) node: NodeHandle,
     pub(super) reader: ScopedReader,
-    socket: Socket,
-    authenticator: Authenticator,
-    pub(super) permissions: Permissions,
+    pub(super) session: &'a mut Session,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
     /// The number of the store's facts that precede those still to be sent.
     sent_fact_count: u64,
-    /// The member list as last sent to the observer.
-    sent_members: BTreeMap<NodeId, MemberView>,
-    /// Whether a member has appeared or changed since failover tokens were last sent.
-    has_member_changes: bool,
-    /// The members for which the observer has a failover token.
-    members_with_failover_token: BTreeSet<NodeId>,
-    last_update_sent_at: Instant,
-    /// The time of the oldest unanswered ping.
-    unanswered_ping_at: Option<Instant>,
     pub(super) queries: PendingQueries,
     pub(super) member_cache: MemberCache,
 }
@@ -116,14 +63,9 @@ struct ClusterOverview {
     members: Vec<MemberView>,
 }
 
-impl Observer {
-    async fn start(
-        node: NodeHandle,
-        socket: Socket,
-        authenticator: Authenticator,
-        permissions: Permissions,
-    ) -> Result<Self, ReadInterrupted> {
-        let reader = permissions.reader(&node);
+impl<'a> Observer<'a> {
+    async fn start(node: NodeHandle, session: &'a mut Session) -> Result<Self, ReadInterrupted> {
+        let reader = client_reader(&session.permissions, &node);
         let subscription = reader.subscribe(&reader.select(""), WatchFrom::Now).await?.subscription;
         let (trace, fact_count) = node
             .call_driver(|driver| {
@@ -135,63 +77,37 @@ impl Observer {
             })
             .await?;
         Ok(Self {
-            node: node.with_author(permissions.token_name()),
+            node: node.with_author(session.permissions.token_name()),
             reader: reader.clone(),
-            socket,
-            authenticator,
-            permissions,
+            session,
             subscription,
             trace,
             sent_fact_count: fact_count,
-            sent_members: BTreeMap::new(),
-            has_member_changes: false,
-            members_with_failover_token: BTreeSet::new(),
-            last_update_sent_at: Instant::now(),
-            unanswered_ping_at: None,
             queries: PendingQueries::new(reader),
             member_cache: MemberCache::default(),
         })
     }
 
-    async fn run(&mut self, badge: Option<String>) -> Result<Never, CloseReason> {
-        if self.permissions.is_token_new
-            && let Some(token) = self.permissions.token.clone()
-        {
-            self.send_message(&ServerMessage::Token { token, at: None }).await?;
-        }
+    async fn run(&mut self, badge: Option<String>) -> Result<Infallible, CloseReason> {
+        self.session.send_new_token().await?;
         self.send_snapshot(badge).await?;
-        let mut ping = interval(PING_INTERVAL);
-        let mut tick = interval(TICK);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let node = self.node.clone();
         let stopping = node.shutdown_requested();
         tokio::pin!(stopping);
         loop {
             tokio::select! {
-                _ = tick.tick() => {
-                    self.send_pending_updates().await?;
-                    self.send_failover_tokens().await?;
-                    self.send_trace().await?;
-                    self.send_facts().await?;
-                }
-                _ = ping.tick() => {
-                    // A pong may have arrived while a long update was being sent.
-                    if let Some(message) = self.socket.next().now_or_never() {
-                        self.unanswered_ping_at = None;
-                        self.handle_message(message).await?;
+                wakeup = self.session.wait() => {
+                    if let Wakeup::Tick = wakeup {
+                        self.send_pending_updates().await?;
+                        self.session.send_failover_tokens().await?;
+                        self.send_trace().await?;
+                        self.send_facts().await?;
+                    } else if let Some(text) = self.session.handle(wakeup).await? {
+                        self.handle_request(&text).await?;
                     }
-                    if self.unanswered_ping_at.is_some_and(|unanswered_ping_at| unanswered_ping_at.elapsed() >= SILENCE_MAX) {
-                        return Err(CloseReason::Silent);
-                    }
-                    self.unanswered_ping_at.get_or_insert_with(Instant::now);
-                    self.send(Message::Ping(Bytes::new())).await?;
-                }
-                message = self.socket.next() => {
-                    self.unanswered_ping_at = None;
-                    self.handle_message(message).await?;
                 }
                 Some(QueryResult { encoded_reply, reply_slot }) = self.queries.next() => {
-                    self.send(text_message(encoded_reply)).await?;
+                    self.session.send(text_message(encoded_reply)).await?;
                     drop(reply_slot);
                 }
                 () = &mut stopping => return Err(CloseReason::NodeStops),
@@ -200,10 +116,10 @@ impl Observer {
     }
 
     async fn send_pending_updates(&mut self) -> Result<(), CloseReason> {
-        if !self.subscription.changes().has_events && self.last_update_sent_at.elapsed() < HEARTBEAT {
+        let has_changes = self.subscription.changes().has_events;
+        if !self.session.begin_update(has_changes) {
             return Ok(());
         }
-        self.last_update_sent_at = Instant::now();
         loop {
             let mut entries = Vec::new();
             let mut gone = Vec::new();
@@ -227,7 +143,9 @@ impl Observer {
         let mut scan = KeyScan::new(&self.reader, self.reader.select("").watched()).allow_unmirrored();
         let entries = scan.next_page().await?;
         let ClusterOverview { at_us, status, members } = self.read_overview().await?;
-        self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
+        self.session
+            .send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge })
+            .await?;
         while !scan.is_done() {
             let entries = scan.next_page().await?;
             self.send_update(entries, Vec::new()).await?;
@@ -237,7 +155,7 @@ impl Observer {
 
     async fn send_update(&mut self, entries: Vec<EntryView>, gone: Vec<Gone>) -> Result<(), CloseReason> {
         let ClusterOverview { at_us, status, members } = self.read_overview().await?;
-        self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await
+        self.session.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await
     }
 
     /// Reads the node's status, and the members that differ from the observer's list.
@@ -245,53 +163,12 @@ impl Observer {
         let read = self.node.call_driver(|driver| ClusterOverview {
             at_us: driver.engine().state().unix(driver.now()).as_micros(),
             status: Box::new(brief_status(driver)),
-            members: convert::members(driver.engine(), driver.now()),
+            members: views::members(driver.engine(), driver.now()),
         });
         let mut overview = read.await?;
         *overview.status = self.reader.redact(*overview.status)?;
-        overview.members.retain(|member| self.sent_members.get(&member.id) != Some(member));
-        for member in &overview.members {
-            let before = self.sent_members.insert(member.id.clone(), member.clone());
-            let is_active = member.status.is_active();
-            let is_same = |before: MemberView| {
-                before.address == member.address && before.status.is_active() == is_active
-            };
-            if !before.is_some_and(is_same) {
-                self.members_with_failover_token.remove(&member.id);
-                self.has_member_changes = true;
-            }
-        }
+        self.session.retain_changed_members(&mut overview.members);
         Ok(overview)
-    }
-
-    /// Sends failover tokens for other members to an observer that authenticated with a token, so that it can
-    /// reconnect if this node stops.
-    ///
-    /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
-    /// eavesdropper could read them.
-    async fn send_failover_tokens(&mut self) -> Result<(), CloseReason> {
-        if !self.has_member_changes {
-            return Ok(());
-        }
-        let Some(token) = &self.permissions.token else { return Ok(()) };
-        self.has_member_changes = false;
-        let others = self.sent_members.values().filter(|member| {
-            let address = member.address.as_deref().and_then(|address| Address::new(address).ok());
-            let is_other =
-                member.id != *self.node.id() && !self.members_with_failover_token.contains(&member.id);
-            is_other && member.status.is_active() && address.is_some_and(|at| is_loopback(at.host()))
-        });
-        let passes: Vec<(NodeId, String)> = others
-            .take(PASSES_MAX - self.members_with_failover_token.len())
-            .filter_map(|member| {
-                Some((member.id.clone(), self.authenticator.issue_failover_token(token, &member.id)?))
-            })
-            .collect();
-        for (id, token) in passes {
-            self.members_with_failover_token.insert(id.clone());
-            self.send_message(&ServerMessage::Token { token, at: Some(id) }).await?;
-        }
-        Ok(())
     }
 
     async fn send_trace(&mut self) -> Result<(), CloseReason> {
@@ -328,7 +205,7 @@ impl Observer {
         if records.is_empty() && dropped == 0 {
             return Ok(());
         }
-        self.send_message(&ServerMessage::Trace { facts: None, records, dropped }).await
+        self.session.send_message(&ServerMessage::Trace { facts: None, records, dropped }).await
     }
 
     pub(super) async fn send_facts(&mut self) -> Result<(), CloseReason> {
@@ -337,36 +214,20 @@ impl Observer {
         if facts.records.is_empty() {
             return Ok(());
         }
-        self.send(encode(&ServerMessage::Trace { facts: Some(facts), records: Vec::new(), dropped: 0 })).await
+        self.session
+            .send_message(&ServerMessage::Trace { facts: Some(facts), records: Vec::new(), dropped: 0 })
+            .await
     }
-
-    pub(super) async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {
-        self.send(encode(notice)).await
-    }
-
-    async fn send(&mut self, message: Message) -> Result<(), CloseReason> {
-        match timeout(WRITE_TIMEOUT, send_in_fragments(&mut self.socket, message)).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(CloseReason::Gone),
-            Err(_) => Err(CloseReason::Slow),
-        }
-    }
-}
-
-fn encode(notice: &impl Serialize) -> Message {
-    text_message(serde_json::to_vec(notice).expect("a server message always encodes").into())
-}
-
-fn text_message(json: Bytes) -> Message {
-    Message::Text(Utf8Bytes::try_from(json).expect("JSON is UTF-8"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::Node;
-    use crate::net::address::OBSERVE_PATH;
+    use futures_util::StreamExt;
     use rumormill_api::OBSERVE_SUBPROTOCOL;
+    use rumormill_replica::http::observer::{PING_INTERVAL, SILENCE_MAX};
+    use rumormill_replica::net::address::OBSERVE_PATH;
     use tokio::io::AsyncReadExt;
     use tokio::net::TcpStream;
     use tokio_tungstenite::client_async;

@@ -1,95 +1,71 @@
 //! Validates and executes the requests of an observer.
 
-use super::close_reason::CloseReason;
 use super::observer::Observer;
 use crate::handle::NodeHandle;
 use crate::http::api::keys::entry_of_kind;
 use crate::http::api::peers;
-use crate::http::auth::authorization::AffectedKeys;
-use crate::http::policy::AllowedClients;
 use crate::read::ScopedReader;
 use crate::write::Condition;
 use rumormill_agent::observe::validate_write;
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_api::sample::SampleRequest;
 use rumormill_api::{ArrivalRequest, Role};
+use rumormill_replica::http::auth::authorization::{AffectedKeys, AllowedClients};
+use rumormill_replica::http::observer::{CloseReason, QUERIES_MAX, too_many_queries};
 use std::time::Duration;
-use tokio_tungstenite::tungstenite::Message;
-use tracing::debug;
 
-/// Maximum number of concurrent queries from one observer to other members.
-const QUERIES_MAX: usize = 64;
-
-impl Observer {
-    pub(super) async fn handle_message(
-        &mut self,
-        message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
-    ) -> Result<(), CloseReason> {
-        match message {
-            Some(Ok(Message::Text(text))) => match serde_json::from_str::<Request>(&text) {
-                Ok(Request { id, command, ttl_ms, deadline_us, .. }) => {
-                    let role = self.permissions.role.unwrap_or(Role::Metrics);
-                    let reply = match command {
-                        _ if let Err(refusal) = self.permissions.check_command(&command) => {
-                            Reply::Refused(refusal.detail())
-                        }
-                        _ if is_past_deadline(&self.node, deadline_us).await => {
-                            Reply::Refused("the request arrived after its deadline".to_owned())
-                        }
-                        _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
-                            Reply::Refused("only `set` takes `ttl_ms`".to_owned())
-                        }
-                        Command::Query { .. } | Command::Configure { .. }
-                            if self.queries.len() >= QUERIES_MAX =>
-                        {
-                            too_many_queries()
-                        }
-                        Command::Query { at, query } => {
-                            let reader = self.reader.clone();
-                            self.queries.spawn(id, &at, |turn| {
-                                peers::query_member(reader, at.clone(), query, role, turn)
-                            });
-                            return Ok(());
-                        }
-                        Command::Configure { at, changes } => {
-                            let reader = self.reader.clone();
-                            self.queries.spawn(id, &at, |_| {
-                                peers::configure_member(reader, at.clone(), changes, role)
-                            });
-                            return Ok(());
-                        }
-                        command => {
-                            execute_write(
-                                &self.node,
-                                &self.reader,
-                                command,
-                                ttl_ms.map(Duration::from_millis),
-                            )
+impl Observer<'_> {
+    pub(super) async fn handle_request(&mut self, text: &str) -> Result<(), CloseReason> {
+        match serde_json::from_str::<Request>(text) {
+            Ok(Request { id, command, ttl_ms, deadline_us, .. }) => {
+                let role = self.session.permissions.role.unwrap_or(Role::Metrics);
+                let reply = match command {
+                    _ if let Err(refusal) = self.session.permissions.check_command(&command) => {
+                        Reply::Refused(refusal.detail)
+                    }
+                    _ if is_past_deadline(&self.node, deadline_us).await => {
+                        Reply::Refused("the request arrived after its deadline".to_owned())
+                    }
+                    _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
+                        Reply::Refused("only `set` takes `ttl_ms`".to_owned())
+                    }
+                    Command::Query { .. } | Command::Configure { .. }
+                        if self.queries.len() >= QUERIES_MAX =>
+                    {
+                        too_many_queries()
+                    }
+                    Command::Query { at, query } => {
+                        let reader = self.reader.clone();
+                        self.queries.spawn(id, &at, |turn| {
+                            peers::query_member(reader, at.clone(), query, role, turn)
+                        });
+                        return Ok(());
+                    }
+                    Command::Configure { at, changes } => {
+                        let reader = self.reader.clone();
+                        self.queries
+                            .spawn(id, &at, |_| peers::configure_member(reader, at.clone(), changes, role));
+                        return Ok(());
+                    }
+                    command => {
+                        execute_write(&self.node, &self.reader, command, ttl_ms.map(Duration::from_millis))
                             .await
-                        }
-                    };
-                    // An observer that has the response to a write also knows the write's identity.
-                    self.send_facts().await?;
-                    self.send_message(&ServerMessage::Answer { id, reply }).await
-                }
-                Err(_) if let Ok(request) = serde_json::from_str(&text) => {
-                    self.query_write_arrival(request).await
-                }
-                Err(_) if let Ok(request) = serde_json::from_str(&text) => self.sample_member(request).await,
-                Err(error) => self.reject_malformed_request(&text, &error).await,
-            },
-            Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
-                Err(CloseReason::BadRequest)
+                    }
+                };
+                // An observer that has the response to a write also knows the write's identity.
+                self.send_facts().await?;
+                self.session.send_message(&ServerMessage::Answer { id, reply }).await
             }
-            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(()),
-            Some(Ok(Message::Close(_)) | Err(_)) | None => Err(CloseReason::Gone),
+            Err(_) if let Ok(request) = serde_json::from_str(text) => self.query_write_arrival(request).await,
+            Err(_) if let Ok(request) = serde_json::from_str(text) => self.sample_member(request).await,
+            Err(error) => self.session.reject_malformed_request(text, &error).await,
         }
     }
 
     async fn query_write_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
         let id = request.id;
         if self.queries.len() >= QUERIES_MAX {
-            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
+            return self.session.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
         }
         let at = request.at.clone();
         let reader = self.reader.clone();
@@ -101,13 +77,14 @@ impl Observer {
     async fn sample_member(&mut self, request: SampleRequest) -> Result<(), CloseReason> {
         let id = request.id;
         let reach = request.key.as_deref().map_or(AffectedKeys::Filtered, AffectedKeys::Key);
-        if let Err(refusal) = self.permissions.check(AllowedClients::Role(Role::Read), reach) {
+        if let Err(refusal) = self.session.permissions.check(AllowedClients::Role(Role::Read), reach) {
             return self
-                .send_message(&ServerMessage::Answer { id, reply: Reply::Refused(refusal.detail()) })
+                .session
+                .send_message(&ServerMessage::Answer { id, reply: Reply::Refused(refusal.detail) })
                 .await;
         }
         if self.queries.len() >= QUERIES_MAX {
-            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
+            return self.session.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
         }
         let member = request.member.clone();
         let reader = self.reader.clone();
@@ -115,27 +92,6 @@ impl Observer {
         self.queries.spawn(id, &member, |_| peers::sample_member(reader, cache, request));
         Ok(())
     }
-
-    /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
-    async fn reject_malformed_request(
-        &mut self,
-        text: &str,
-        error: &serde_json::Error,
-    ) -> Result<(), CloseReason> {
-        debug!(%error, "an observer sent an invalid request");
-        let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
-        match id {
-            Some(id) => {
-                let reply = Reply::Refused(format!("not a request: {error}"));
-                self.send_message(&ServerMessage::Answer { id, reply }).await
-            }
-            None => Err(CloseReason::BadRequest),
-        }
-    }
-}
-
-fn too_many_queries() -> Reply {
-    Reply::Refused(format!("{QUERIES_MAX} queries to other members are already in progress; retry later"))
 }
 
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.

@@ -4,9 +4,9 @@
 //! node within [`GATHER`] is batched into one message, similar to Nagle's algorithm (RFC 896). This layer
 //! does not retransmit, because the engine recovers from loss.
 
-use crate::observability::log;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Output, Store};
+use rumormill_replica::log;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -13,7 +13,6 @@ mod tests;
 pub use links::{ANSWER_WITHIN, GATHER};
 pub use workloads::{UnknownWorkload, Workload};
 
-use crate::clock::Clock;
 use links::{BatchPart, VirtualLinks, address_of};
 use protocol::{Code, Gossip, Message, Reply, ReplyBody, Request, RequestBody};
 use rumormill_core::config::{ConfigError, EngineConfig};
@@ -21,6 +20,7 @@ use rumormill_core::id::InvalidName;
 use rumormill_core::{
     Address, Engine, Generation, Input, Instant, Member, Members, NodeId, Status, Store, Tuning,
 };
+use rumormill_replica::clock::Clock;
 use serde::Serialize;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufRead, Write};

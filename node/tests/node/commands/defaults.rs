@@ -212,7 +212,7 @@ fn leaf_creates_its_local_key_and_keeps_its_mirror() {
     let user = User::new("leaf");
     let file = user.home.join("till.leaf").display().to_string();
     rumormill_node::atomic_file::Draft::write(user.home.join("draft"), &content, None, 0o600)
-        .and_then(|draft| draft.replace(file.as_ref()))
+        .and_then(|draft| rumormill_node::atomic_file::replace(draft, file.as_ref()))
         .expect("write the file");
     let leaf = user.start(&free_ports(1), &["--leaf", &file]);
     let response = probe(&leaf, "/api/v1/keys/shop/password");

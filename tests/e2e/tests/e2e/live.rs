@@ -16,6 +16,7 @@ mod member;
 mod mock_node;
 mod navigation;
 mod outbound_only;
+mod own_state;
 mod page;
 mod partition;
 mod propagation;

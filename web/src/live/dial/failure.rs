@@ -15,6 +15,8 @@ pub struct Challenge {
     pub cluster: Option<String>,
     /// The reason that the node rejected the credential, or `None` if the dashboard presented none.
     pub rejection: Option<String>,
+    /// Whether only the application that runs the node can create a credential.
+    pub needs_link: bool,
 }
 
 /// The result of probing an address over HTTP after its WebSocket failed to open.
@@ -60,7 +62,11 @@ impl Probe {
                     field("detail").unwrap_or_default()
                 )),
             };
-            return Self::SignIn(Challenge { cluster: field("cluster"), rejection });
+            return Self::SignIn(Challenge {
+                cluster: field("cluster"),
+                rejection,
+                needs_link: fields["needs_link"] == true,
+            });
         }
         if matches!(status, 401 | 403) {
             // An RFC 9457 problem document explains the error in `detail`.
@@ -335,7 +341,7 @@ mod tests {
         let rejection = Some("The node rejected the credential: too old.".to_owned());
         assert_eq!(
             Probe::from_response(401, body, true),
-            Probe::SignIn(Challenge { cluster: None, rejection })
+            Probe::SignIn(Challenge { cluster: None, rejection, needs_link: false })
         );
     }
 }

@@ -8,7 +8,9 @@ mod demo_controls;
 mod process_controls;
 mod cluster_controls;
 mod overview_stage;
+mod state_tab;
 mod tab;
 
 pub(super) use overview_stage::OverviewStage;
+pub(super) use state_tab::StateTab;
 pub(super) use tab::GossipTab;

@@ -33,8 +33,10 @@ fn items(screen: &Screen, member: &NodeId, has_address: bool, strategy: Strategy
         let onclick = open(Link { member: Some(member.clone()), ..screen.link.clone() });
         items.push(MenuItem { label: "Query this node".to_owned(), testid: "stage-query", onclick });
     }
-    let onclick = open(screen.link.to_member(member));
-    items.push(MenuItem { label: "Details".to_owned(), testid: "stage-details", onclick });
+    if view.state_kind().is_none() {
+        let onclick = open(screen.link.to_member(member));
+        items.push(MenuItem { label: "Details".to_owned(), testid: "stage-details", onclick });
+    }
     items
 }
 

@@ -163,6 +163,7 @@ impl View {
         let cluster = Cluster {
             own: &status.node,
             members: self.queryable().collect(),
+            has_store: status.state_kind.is_none(),
             has_purged_members: self.known_member_count() < self.members.len(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
@@ -189,6 +190,11 @@ impl View {
             Status::Suspect | Status::Down => member.address.is_some() || member.is_outbound_only(),
             Status::Leaving | Status::Left => false,
         })
+    }
+
+    /// Returns the name of the application's own state, if the connected node has one instead of a store.
+    pub fn state_kind(&self) -> Option<&str> {
+        self.status.as_ref()?.state_kind.as_deref()
     }
 
     /// Returns the kind of demo to which the connected node belongs, if any.

@@ -23,8 +23,10 @@ pub(in crate::live) fn live_menu(live: &Live, screen: &Screen) -> Html {
     let zone_title = if live.is_utc { "Show local times" } else { "Show times in UTC" };
     let entries = html! {
         <>
-            <Button label="Share and export" icon={IconName::Share} kind={ButtonKind::Quiet} testid="live-share"
-                onclick={close_and_send(|| Msg::Share(share::Intent::Open))} />
+            if screen.view().state_kind().is_none() {
+                <Button label="Share and export" icon={IconName::Share} kind={ButtonKind::Quiet} testid="live-share"
+                    onclick={close_and_send(|| Msg::Share(share::Intent::Open))} />
+            }
             <Button label="Help" icon={IconName::Help} kind={ButtonKind::Quiet} shortcut="?" testid="live-help-open"
                 onclick={close_and_send(|| Msg::Modal(Some(Modal::Help)))} />
             if has_data {

@@ -63,16 +63,23 @@ pub(in crate::live) fn SignIn(props: &SignInProps) -> Html {
                     { "It is sent only to " }<b>{ address.label() }</b>{ ", and is kept until you close this tab or sign out." }
                 </p>
             </div>
-            <p>{ "To create a token, run this on a machine that has the cluster key:" }</p>
-            <ShellCommand testid="live-hint-token" text={hints::token(&challenge)} />
-            if let Some(command) = hints::link(&address, &challenge) {
-                <p>{ "Or create a link, which works once within a minute:" }</p>
-                <ShellCommand testid="live-hint-link" text={command} />
+            if challenge.needs_link {
+                <p data-testid="live-hint-application">
+                    { "The application that runs this node creates a link with " }<code>{ "Replica::dashboard_url" }</code>
+                    { ". Each link works once." }
+                </p>
+            } else {
+                <p>{ "To create a token, run this on a machine that has the cluster key:" }</p>
+                <ShellCommand testid="live-hint-token" text={hints::token(&challenge)} />
+                if let Some(command) = hints::link(&address, &challenge) {
+                    <p>{ "Or create a link, which works once within a minute:" }</p>
+                    <ShellCommand testid="live-hint-link" text={command} />
+                }
+                <p class="field-hint">
+                    { "Add --key-file FILE if the key is not in its default location." }
+                    { challenge.cluster.is_none().then_some(" Add --cluster NAME if the cluster has a name.") }
+                </p>
             }
-            <p class="field-hint">
-                { "Add --key-file FILE if the key is not in its default location." }
-                { challenge.cluster.is_none().then_some(" Add --cluster NAME if the cluster has a name.") }
-            </p>
         </form>
     }
 }

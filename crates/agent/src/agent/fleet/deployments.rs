@@ -3,7 +3,7 @@
 use crate::agent::state::Agent;
 use crate::fleet::{ChunkHash, Inventory, diagnose};
 use crate::history::retention::HistoryLimits;
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::history::Diagnosis;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};

@@ -8,8 +8,8 @@ use crate::fleet::{
     announce_hub, known_hubs, list_leaves, list_records,
 };
 use crate::incidents::Fault;
-use crate::keys::scope::Scope;
 use crate::keys::write::is_active_member;
+use rumormill_api::access::Scope;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Instant, Status};

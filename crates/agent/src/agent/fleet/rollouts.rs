@@ -6,7 +6,7 @@ use crate::fleet::{
     ConsumerDeclaration, ConsumerId, RolloutCounts, RolloutError, RolloutStartMarks, TooManyConsumers,
     rollout_view, rollout_without_value,
 };
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::rollouts::{ConsumerView, RolloutList, RolloutView};
 use rumormill_core::Instant;
 use rumormill_core::sort::sort_by;

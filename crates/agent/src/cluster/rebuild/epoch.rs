@@ -1,6 +1,6 @@
 //! An epoch, and the rule that decides which data is old.
 
-use crate::keys::write::WRITER_RANDOM_BITS;
+use rumormill_api::sample::WRITER_RANDOM_BITS;
 use rumormill_core::hash::part;
 use rumormill_core::{Engine, Instant, NodeId, Store, Writer};
 use serde::{Deserialize, Serialize};

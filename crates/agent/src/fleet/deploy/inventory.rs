@@ -7,7 +7,7 @@ use super::registers::{StoredReport, read_reports};
 use crate::fleet::rollouts::turns::OLD_FILES_ADVICE;
 use crate::history::format_time;
 use crate::keys::fleet::bundle::Bundle;
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::inventory::{
     DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
 };

@@ -10,7 +10,7 @@ use super::roles::Pool;
 use super::slots::{Slot, TooManyReports, find_slot};
 use crate::keys::fleet::bundle::{Bundle, BundleFields, BundleOptions, FORMAT};
 use crate::keys::reserved::apply_write;
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_api::reports::{Admission, Evidence, InstalledKey, MachineReport, Place, PlaceStage};
 use rumormill_core::store::{Key, Value};

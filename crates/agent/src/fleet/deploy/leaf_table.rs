@@ -5,7 +5,7 @@ use super::health::LeafHealth;
 use super::registers::StoredReport;
 use crate::fleet::spread::{StartOrder, position_ppm};
 use crate::keys::fleet::bundle::Bundle;
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
 use rumormill_core::{NodeId, Store, record};

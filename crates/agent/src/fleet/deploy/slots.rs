@@ -1,7 +1,7 @@
 //! Assigns each report of a local consumer to a register, within the scope of the consumer's token.
 
 use super::registers::{StoredReport, read_reports, register_of};
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_api::reports::MachineReport;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Store, service_name};

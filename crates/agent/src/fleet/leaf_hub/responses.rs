@@ -2,7 +2,7 @@
 
 use super::protocol::{CachedKey, Entry, HubWrite, KeyRange, WriteId};
 use crate::fleet::chunks::{ChunkAccess, ChunkHash};
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_core::record::Record;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, Instant, Store};

@@ -1,7 +1,7 @@
 //! Finds the leaves that a change concerns. The leaves of a prefix share one log, so a burst of writes costs each of them one
 //! notification.
 
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_core::store::Key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;

@@ -3,10 +3,9 @@
 //! A reserved register records the write from which each value came. It stays for a while after a delete.
 
 use crate::fleet::leaf_hub::protocol::{CachedKey, Entry, HubWrite, WriteId};
-use crate::keys::fleet::leaves::Grant;
-use crate::keys::fleet::leaves::write;
+use crate::keys::fleet::leaves::{Grant, write};
 use crate::keys::reserved::{Family, apply_write};
-use crate::keys::scope::Scope;
+use rumormill_api::access::Scope;
 use rumormill_core::record::Record;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Hlc, Instant, Store, record};

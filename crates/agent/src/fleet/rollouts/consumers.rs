@@ -1,8 +1,7 @@
 //! The table of this node's consumers. Each request of a consumer replaces its entry and renews its lease.
 
 use super::consumed::ConsumedKeys;
-use crate::keys::scope::Scope;
-use crate::tokens::TokenId;
+use rumormill_api::access::{Scope, TokenId};
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, InvalidMetadata, Service, service_name};

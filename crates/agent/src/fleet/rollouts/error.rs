@@ -1,8 +1,8 @@
 //! The errors of rollout commands.
 
-use crate::error::Stopped;
 use crate::keys::write::ChangeError;
 use rumormill_api::rollouts::{Obstacle, RolloutState};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::InvalidKey;
 
 /// Maximum number of obstacles in a message.

@@ -140,7 +140,7 @@ impl ReadinessSurvey {
 
 /// Returns all members except browser clients.
 pub(crate) fn members_with_agents(engine: &Engine<Store>) -> Vec<NodeId> {
-    let members = engine.members().iter().filter(|member| !member.is_client() || member.is_outbound_only());
+    let members = engine.members().iter().filter(|member| !member.is_browser_client());
     members.map(|member| member.id.clone()).collect()
 }
 

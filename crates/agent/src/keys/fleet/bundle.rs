@@ -1,6 +1,6 @@
 //! The value that contains a directory. The agent treats its archive as opaque text.
 
-use crate::keys::convert::format_hash;
+use rumormill_api::views::format_hash;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Store, record};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The reserved registers that enrol leaves and name hubs. None of them contains a secret.
 
 use crate::keys::reserved::{Family, apply_write};
-use crate::keys::scope::{InvalidScope, Scope};
+use rumormill_api::access::{InvalidScope, Scope};
 use rumormill_api::leaves::{LeafGrant, LeafRecord, LeafRecords};
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Store, record, service_name};

@@ -6,12 +6,13 @@ use crate::keys::convert;
 use crate::keys::write::Condition;
 use crate::observe::member_address;
 use crate::request::{Request, Session, WriteKey};
-use crate::{Agent, LOG_TARGET, Stopped};
+use crate::{Agent, LOG_TARGET};
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{
     ActionArguments, COUNTER_KEY, DemoStatus, Experiment, SPREAD_KEY, StrategyWrite, larger_side,
 };
 use rumormill_api::sample::WriteId;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::{Fact, Key};
 use rumormill_core::{Instant, State, Status, Strategy, Tuning};
 use std::collections::{BTreeMap, VecDeque};

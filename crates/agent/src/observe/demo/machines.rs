@@ -1,9 +1,9 @@
 //! The interface through which the director controls the nodes of a demo.
 
-use crate::Stopped;
 use crate::keys::write::ChangeError;
 use crate::request::Session;
 use rumormill_api::demo::gossip::DemoStatus;
+use rumormill_api::stopped::Stopped;
 use rumormill_core::{ConfigError, NodeId};
 use std::error::Error;
 

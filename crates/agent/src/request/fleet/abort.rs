@@ -2,12 +2,12 @@
 
 use crate::LOG_TARGET;
 use crate::agent::Agent;
-use crate::error::Stopped;
 use crate::fleet::{RolloutError, rollout_without_value};
 use crate::keys::reserved::apply_write;
 use crate::keys::write::ChangeError;
 use crate::request::session::{Request, Session, call, require_ready, save};
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Instant, Store};
 use rumormill_rollout::{self as rollout, Connectivity, Plan, Status, Write};

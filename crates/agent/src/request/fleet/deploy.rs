@@ -20,7 +20,7 @@ use crate::fleet::{
 use crate::keys::reserved::apply_write;
 use crate::keys::write::{ChangeError, ValidatedChange, parse_client_key};
 use crate::request::session::{Request, Session, call, require_disk, require_ready, save};
-use crate::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
 use rumormill_api::shell::operand;
 use rumormill_core::store::{Key, Value};

@@ -2,7 +2,6 @@
 
 use super::abort::confirm_writes;
 use crate::agent::Agent;
-use crate::error::Stopped;
 use crate::fleet::{
     Applicant, ConsumerName, InvalidReport, LeafIdentity, Pool, Position, RolloutError, Slot, Uplink,
     add_spread_evidence, awaits_pass, consumer_id, find_slot, has_uplink, held_place, initial_places,
@@ -10,16 +9,17 @@ use crate::fleet::{
     write_report,
 };
 use crate::history::retention::HistoryLimits;
-use crate::keys::scope::Scope;
 use crate::keys::write::ChangeError;
 use crate::request::session::{Request, Session, call, require_ready, save};
 use crate::services::evidence::{
     is_in_maintenance, lacks_service, request_checks, require_healthy, summarize_checks,
 };
+use rumormill_api::access::Scope;
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{
     Admission, Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
 };
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, NodeId, Store, service_name};
 use rumormill_rollout::Connectivity;

@@ -6,13 +6,13 @@ use crate::fleet::{ReadinessSurvey, RolloutError, preview_warnings, require_chun
 use crate::history::format_time;
 use crate::history::retention::HistoryLimits;
 use crate::keys::capacity::{ExceededLimit, Growth};
-use crate::keys::convert;
 use crate::keys::reserved::apply_write;
 use crate::keys::write::{ChangeError, parse_byte_list, parse_client_key, to_store_value};
 use crate::request::session::{Request, Session, call, require_disk, require_ready, save};
-use crate::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
+use rumormill_api::views;
 use rumormill_core::engine::SyncState;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, hash, record, service_name};
@@ -303,7 +303,7 @@ fn parse_value(value: &Json, is_binary: bool) -> Result<Value, RolloutError> {
 
 /// Hashes the parts of a plan that an operator reviews, and that the request does not determine.
 fn plan_hash(plan: &Plan) -> String {
-    convert::format_hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
+    views::format_hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
 }
 
 pub(super) fn invalid_request(reason: impl ToString) -> RolloutError {

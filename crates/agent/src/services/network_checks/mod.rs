@@ -3,5 +3,5 @@
 mod target;
 mod tracker;
 
-pub use target::{CheckRequester, HttpTarget, Target, basic_authorization, escape_url};
+pub use target::{CheckRequester, HttpTarget, Target, escape_url};
 pub use tracker::{CheckTracker, Outcome, RecentRuns, Report, Schedule, TIMES_MS};

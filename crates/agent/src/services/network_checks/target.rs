@@ -1,9 +1,9 @@
 //! The address that a check connects to, and the request that it sends there.
 
-use data_encoding::BASE64;
 use http::header::{self, HeaderName, HeaderValue};
 use http::{Method, Request, Uri};
-use percent_encoding::{AsciiSet, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, utf8_percent_encode};
+use rumormill_api::access::basic_authorization;
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -206,7 +206,9 @@ impl HttpTarget {
             .header(header::USER_AGENT, "rumormill-check")
             .header(header::ACCEPT, "*/*")
             .header(header::CONNECTION, "close");
-        if let Some(authorization) = basic_authorization(&url) {
+        if let Some(authorization) =
+            url.authority().and_then(|authority| basic_authorization(authority.as_str()))
+        {
             builder = builder.header(header::AUTHORIZATION, authorization);
         }
         let mut request = builder.body(String::new()).map_err(|_| INVALID_URL)?;
@@ -249,16 +251,6 @@ pub fn escape_url(url: &str) -> String {
 fn host_and_port(url: &Uri) -> &str {
     let authority = url.authority().map_or("", |authority| authority.as_str());
     authority.rsplit_once('@').map_or(authority, |(_, rest)| rest)
-}
-
-/// Converts the percent-encoded `USER:PASSWORD` of a URL to a header value (RFC 7617).
-pub fn basic_authorization(url: &Uri) -> Option<String> {
-    let (credentials, _) = url.authority()?.as_str().rsplit_once('@')?;
-    let mut decoded: Vec<u8> = percent_decode_str(credentials).collect();
-    if !credentials.contains(':') {
-        decoded.push(b':');
-    }
-    Some(format!("Basic {}", BASE64.encode(&decoded)))
 }
 
 fn without_brackets(host: &str) -> &str {

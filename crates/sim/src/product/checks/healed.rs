@@ -10,7 +10,7 @@ use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;
 use rumormill_core::engine::SyncState;
 use rumormill_core::state::StateExtras;
-use rumormill_core::{Duration, Health, NodeId, State, Status};
+use rumormill_core::{Duration, Health, NodeId, Status};
 use rumormill_rollout::RolloutId;
 use std::collections::BTreeSet;
 

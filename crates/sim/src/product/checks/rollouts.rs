@@ -3,7 +3,7 @@
 use crate::product::cluster::Cluster;
 use crate::product::support::{BUNDLE, CONFIG, key};
 use rumormill_agent::request::{AbortRollout, Revoke, StartRollout};
-use rumormill_agent::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::rollouts::{RolloutRequest, RolloutState, RolloutView};
 use rumormill_rollout::RolloutId;
 

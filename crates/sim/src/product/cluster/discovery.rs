@@ -3,8 +3,8 @@
 use super::host::Discovery;
 use super::state::Cluster;
 use rumormill_agent::keys::write::to_engine_duration;
-use rumormill_agent::tasks::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 use rumormill_core::Address;
+use rumormill_core::engine::seed_names::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 
 impl Cluster {
     /// Resolves the name for a pod that is starting.
@@ -23,8 +23,8 @@ impl Cluster {
         if is_lookup_due(discovery.interval_count, self.agent(node).engine()) {
             let found = self.resolve(node);
             self.step(node, |agent, now| {
-                discovery.name.update(found, |address| Some(address.clone()), agent, now);
-                report_unresolved([&discovery.name], agent, now);
+                discovery.name.update(found, |address| Some(address.clone()), agent.engine_mut(now), now);
+                report_unresolved([&discovery.name], agent.engine_mut(now));
             });
         }
         self.process_mut(node).tasks.discovery = Some(discovery);

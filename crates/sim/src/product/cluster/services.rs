@@ -7,12 +7,12 @@ use crate::product::rollout_observer::running_members;
 use crate::product::support::{BUNDLE, CONFIG, SHOP, json_text, key, shifted};
 use rumormill_agent::CheckReport;
 use rumormill_agent::fleet::{ConsumerDeclaration, ConsumerId, MarkUpdate, parse_offer};
-use rumormill_agent::keys::scope::Scope;
 use rumormill_agent::request::Register;
 use rumormill_agent::services::network_checks::{CheckRequester, CheckTracker, Outcome, Schedule, Target};
 use rumormill_agent::services::{
     CheckDefinition, CheckJob, CheckKind, MonitorOwner, NetworkCheck, Registration, RegistrationApi,
 };
+use rumormill_api::access::Scope;
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Generation, Health, Instance, Instant, Service};

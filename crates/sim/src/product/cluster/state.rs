@@ -15,8 +15,8 @@ use crate::product::support::{address, key, node_id, shifted};
 use crate::product::truth::Truth;
 use crate::queue::EventQueue;
 use crate::scenario::{Act, Network};
-use rumormill_agent::tasks::seeds::report_unresolved;
 use rumormill_agent::{Agent, history};
+use rumormill_core::engine::seed_names::report_unresolved;
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Generation, Instant, Store, Writer};
 use std::collections::BTreeMap;
@@ -139,7 +139,7 @@ impl Cluster {
         self.truth.on_start(node, self.hosts[node].wall_offset_us, self.now);
         self.observe_store(node);
         self.step(node, |agent, now| {
-            report_unresolved(discovery.iter().map(|discovery| &discovery.name), agent, now)
+            report_unresolved(discovery.iter().map(|discovery| &discovery.name), agent.engine_mut(now))
         });
         self.process_mut(node).tasks.discovery = discovery;
         self.start_service(node);

@@ -7,7 +7,7 @@ use crate::product::support::{CONFIG, SHOP, dry_run, key, node_id, text};
 use rumormill_agent::history::HistoryError;
 use rumormill_agent::keys::write::ValidatedChange;
 use rumormill_agent::request::DecideHeld;
-use rumormill_agent::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::exact::Json;
 use rumormill_api::held::Decision;
 use rumormill_api::history::{PrefixRollback, RollbackView};

@@ -4,7 +4,7 @@ use super::state::{Fault, Operator};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SITE, key, node_id, text};
 use rumormill_agent::request::{Deploy, ForgetMachine, PurgeKey, ResumeDeployment};
-use rumormill_agent::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_core::{Duration, Health};

@@ -5,7 +5,7 @@ use crate::product::support::CONFIG;
 use crate::scenario::{Defect, Symptom};
 use crate::swarm::picker::Picker;
 use rumormill_agent::backup::Backup;
-use rumormill_agent::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeMap;
 

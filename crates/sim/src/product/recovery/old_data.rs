@@ -4,10 +4,10 @@ use super::rebuild::{OLD, Rebuilt};
 use super::run::{COUNTER, Contents, Run, contents_of};
 use crate::product::cluster::{Cluster, parse_backup};
 use crate::product::support::{key, node_id};
-use rumormill_agent::keys::write::WRITER_RANDOM_BITS;
 use rumormill_agent::request::{DecideError, DecideHeld};
-use rumormill_agent::tokens::TokenId;
+use rumormill_api::access::TokenId;
 use rumormill_api::held::Decision;
+use rumormill_api::sample::WRITER_RANDOM_BITS;
 use rumormill_core::{Duration, State};
 use std::collections::BTreeMap;
 

@@ -4,8 +4,8 @@ use super::aborts;
 use crate::args::TargetNode;
 use crate::support::connect::{Method, client, explain_client_error, is_keyless, print_json};
 use crate::support::output::print;
-use rumormill_agent::tokens::TOKEN_PREFIX;
 use rumormill_api::RevokeBody;
+use rumormill_api::access::TOKEN_PREFIX;
 use rumormill_api::rollouts::{RevokedRollouts, RolloutView};
 use serde::{Deserialize, Serialize};
 

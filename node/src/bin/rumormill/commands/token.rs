@@ -10,8 +10,8 @@ use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::Context;
 use rumormill_agent::history::format_time;
-use rumormill_agent::tokens::{TokenId, validity_s};
 use rumormill_api::Role;
+use rumormill_api::access::{TokenId, validity_s};
 use rumormill_node::trust::Claims;
 use serde_json::json;
 

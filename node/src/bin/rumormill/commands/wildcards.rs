@@ -2,8 +2,8 @@
 
 use crate::args::{ClientCommand, Command, LeafCommand, TargetNode};
 use crate::support::connect::client;
-use rumormill_agent::keys::prefix::{Prefix, wildcard_hint};
 use rumormill_api::KeyList;
+use rumormill_api::prefix::{Prefix, wildcard_hint};
 use rumormill_node::client::query_value;
 use serde::de::IgnoredAny;
 

@@ -1,9 +1,10 @@
 //! Compares a member's clock with this node's.
 
 use crate::client::{Client, ClientError};
-use crate::handle::{NodeHandle, Stopped};
+use crate::handle::NodeHandle;
 use rumormill_agent::observe::ClockOffsetEstimate;
 use rumormill_api::StatusView;
+use rumormill_api::stopped::Stopped;
 use std::time::Duration;
 use tokio::time::Instant;
 

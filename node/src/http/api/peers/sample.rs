@@ -13,13 +13,13 @@ use hyper::StatusCode;
 use rumormill_agent::observe::{QueryError, take_sample, to_json, to_reply};
 use rumormill_api::Role;
 use rumormill_api::exact::Reply;
-use rumormill_api::sample::{Sample, SampleRequest};
+use rumormill_api::sample::{self, Sample, SampleRequest};
 use serde::Deserialize;
 
 /// Returns the route through which one node samples another. It is internal, and can change in any version.
 pub(in crate::http) fn routes() -> Routes {
     let policy = RoutePolicy::new(Role::Read, ScopeRule::Refused, SyncRequirement::Revocations);
-    Routes::new().get("/api/v1/trace/sample", sample_own_node, policy)
+    Routes::new().get(sample::PATH, sample_own_node, policy)
 }
 
 #[derive(Debug, Deserialize)]

@@ -6,12 +6,12 @@
 use super::cache::{CachedMember, MemberCache};
 use super::clock;
 use crate::client::query_value;
-use crate::handle::{NodeHandle, Stopped};
-use crate::http::api::config;
-use crate::http::api::trace;
+use crate::handle::NodeHandle;
+use crate::http::api::{config, trace};
 use crate::read::{ReadInterrupted, ScopedReader};
 use hyper::Method;
 use rumormill_agent::observe::{ClockOffsetEstimate, FactFilter, QueryError, QuerySource, seen_sequence};
+use rumormill_api::stopped::Stopped;
 use rumormill_api::{
     FactList, IncidentList, InstanceList, MemberList, MemberView, MinuteList, Role, SeenView, StatusView,
     exact,

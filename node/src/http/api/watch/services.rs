@@ -6,7 +6,6 @@ use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
 use crate::cluster::Updates;
 use crate::http::api::service_query::ServiceQuery;
-use crate::http::auth::admission::Admission;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
@@ -16,8 +15,8 @@ use axum::Extension;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
-use rumormill_agent::keys::convert;
-use rumormill_api::{Catalog, InstanceView, Role};
+use rumormill_api::{Catalog, InstanceView, Role, views};
+use rumormill_replica::http::auth::admission::Admission;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::task::yield_now;
@@ -107,5 +106,5 @@ async fn instance_list_id(instances: &[&InstanceView]) -> String {
         hasher.update(&chunk);
         yield_now().await;
     }
-    convert::format_hash(hasher.digest())
+    views::format_hash(hasher.digest())
 }

@@ -38,6 +38,7 @@ impl Visitor {
             Subject::Topic(topic) => (topic.key(), topic == Topic::Spread),
             Subject::Key(key) => (Some(key), true),
             Subject::LatestWrite => (None, true),
+            Subject::OwnState => (None, false),
         };
         self.subject = subject;
         self.dashboard.demand.gossip = Some(Focus { key, member: None, shows_routes, takes_samples: true });

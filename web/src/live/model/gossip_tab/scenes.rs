@@ -1,7 +1,7 @@
 //! Selects the scene that a tab shows.
 
 use super::cast::{Cast, all_nodes, capitalized};
-use super::{health_scene, route_scene, value_scene};
+use super::{health_scene, route_scene, state_scene, value_scene};
 use crate::draw::stage::{Look, Moment, Scene};
 use crate::format::counted;
 use crate::live::model::nodes_tab::members::MemberRow;
@@ -16,12 +16,15 @@ pub enum Subject<'a> {
     /// The latest write to this key, and each node's value of it.
     Key(&'a str),
     LatestWrite,
+    /// An application's own state, on nodes without a store.
+    OwnState,
 }
 
 pub fn gossip_scene(view: &View, rows: &[MemberRow], subject: Subject<'_>, moment: Moment) -> Scene {
     let mut cast = Cast::new(view, rows, moment);
     match (subject, &view.queries.gossip.latest) {
         _ if !view.is_current() => cast.scene.headline = "No current data".to_owned(),
+        (Subject::OwnState, _) => state_scene::draw(&mut cast),
         (Subject::Topic(Topic::Health), _) => health_scene::draw(&mut cast),
         (Subject::Topic(topic), _) if topic != Topic::Spread => {
             value_scene::draw(&mut cast, topic.key().expect("the topic has a key"), Some(topic));

@@ -12,7 +12,7 @@ use rumormill_api::demo::gossip::{Experiment, FIRST_VALUE, LAST_VALUE, Topic};
 use rumormill_api::sample::{SampledEntry, SampledValue};
 
 /// Maximum length of a value that is drawn inside its node, and of one in a text.
-const LABEL_CHARS_MAX: usize = 5;
+pub(super) const LABEL_CHARS_MAX: usize = 5;
 const TEXT_CHARS_MAX: usize = 40;
 
 /// Maximum number of different values that a headline lists.

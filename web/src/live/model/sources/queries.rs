@@ -74,6 +74,8 @@ pub struct Cluster<'a> {
     pub own: &'a NodeId,
     /// The members that can be expected to respond, including the connected node.
     pub members: Vec<&'a MemberView>,
+    /// Without a store, the nodes respond only with samples and with the member list.
+    pub has_store: bool,
     /// Whether the dashboard still lists members that the connected node has purged.
     pub has_purged_members: bool,
     pub events: &'a EventLog,
@@ -243,6 +245,7 @@ impl Queries {
             due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
         }
 
+        due.retain(|(query, _)| cluster.has_store || matches!(query, Query::Sample(_) | Query::Report(_)));
         self.pending.retain(|_, query| {
             self.sent_ms.get(query).is_some_and(|sent_ms| now_ms < sent_ms + TIMEOUT_MS)
                 || matches!(query, Query::Configure(_))

@@ -1,8 +1,8 @@
 //! The errors of `deploy history` and `deploy rollback`.
 
-use crate::error::Stopped;
 use crate::history::{HistoryError, command_arguments};
 use crate::keys::write::ChangeError;
+use rumormill_api::stopped::Stopped;
 
 /// The reason that the revisions of a key were not listed or rolled back.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]

@@ -1,10 +1,10 @@
 //! The cost of a large bundle for the members: the time of its transfer, and its space in their stores.
 
 use super::warnings::format_nodes;
-use crate::error::Stopped;
 use crate::fleet::{ChunkHash, ReadinessSurvey, RolloutError, members_with_agents, read_chunk};
 use crate::request::fleet::start_rollout::{SURVEY_POLL_INTERVAL, begin_survey};
 use crate::request::session::{Session, call};
+use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, NodeId, Store};
 use std::collections::BTreeMap;

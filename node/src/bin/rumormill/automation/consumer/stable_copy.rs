@@ -5,7 +5,7 @@
 use crate::support::locked_file::LockedFile;
 use anyhow::Context;
 use rumormill_disk::sync_directory;
-use rumormill_node::atomic_file::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{self, Draft, PRIVATE};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ pub(crate) fn stable_copy_path(file: &LockedFile) -> PathBuf {
 pub(crate) fn save_stable_copy(text: &str, original: Option<&Path>, file: &LockedFile) -> anyhow::Result<()> {
     let path = stable_copy_path(file);
     let draft = Draft::write(file.hidden_sibling("new"), text, original, PRIVATE);
-    let saved = draft.and_then(|draft| draft.replace(&path));
+    let saved = draft.and_then(|draft| atomic_file::replace(draft, &path));
     saved.with_context(|| format!("failed to write {}", path.display()))
 }
 

@@ -12,7 +12,7 @@ use rumormill_agent::keys::reserved::{is_reserved, is_watched};
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
 use rumormill_core::store::{JsonForm, to_compact_json};
-use rumormill_node::atomic_file::PRIVATE;
+use rumormill_node::atomic_file::{self, PRIVATE};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -127,7 +127,9 @@ impl RunJournal {
             to_json_line(&JournalHeader { format_version: FORMAT, prefix: self.watched_prefix.clone() });
         text.extend(self.records.iter().map(|record| to_json_line(&record)));
         self.appends_until_rewrite = self.records.len() + SLACK_LINES;
-        let written = file.write_temporary(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
+        let written = file
+            .write_temporary(&text, None, PRIVATE)
+            .and_then(|draft| atomic_file::replace(draft, file.path()));
         written.with_context(|| format!("failed to write {}", file.path().display()))
     }
 }

@@ -13,7 +13,7 @@ use anyhow::anyhow;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
-use rumormill_agent::keys::prefix::{Prefix, wildcard_hint};
+use rumormill_api::prefix::{Prefix, wildcard_hint};
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

@@ -11,7 +11,7 @@ use crate::support::locked_file::LockedFile;
 use crate::support::process::{Program, substitute_path_placeholder};
 use crate::support::runner::CommandRunner;
 use anyhow::Context;
-use rumormill_node::atomic_file::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{self, Draft, PRIVATE};
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
@@ -142,7 +142,7 @@ impl<'a> OutputFile<'a> {
         if fs::metadata(file.path()).is_ok_and(|old| hard_link_count(&old) > Some(1)) {
             warn!(file = %out, "other hard links to the file keep the old content; use symbolic links instead");
         }
-        let replaced = draft.replace(file.path()).inspect(|()| info!(file = %out, "written"));
+        let replaced = atomic_file::replace(draft, file.path()).inspect(|()| info!(file = %out, "written"));
         self.remember_installed_file();
         // The rename may have succeeded although the directory could not be synced.
         self.is_command_pending |= replaced.is_ok() || self.contains(text.as_bytes());
@@ -213,7 +213,7 @@ impl<'a> OutputFile<'a> {
             return stable_copy::save_stable_copy(text, Some(self.file.path()), &self.file);
         }
         let draft = self.write_checked_draft(text, check_time_limit).await?;
-        Ok(draft.replace(&stable_copy::stable_copy_path(&self.file))?)
+        Ok(atomic_file::replace(draft, &stable_copy::stable_copy_path(&self.file))?)
     }
 
     /// Writes `text` to a temporary file, and runs the `--check` command on it.

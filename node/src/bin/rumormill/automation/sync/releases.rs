@@ -24,7 +24,7 @@ use anyhow::{Context, bail, ensure};
 use rumormill_agent::fleet::{Bundle, Journal, Release, StoredReleases, manifest_of};
 use rumormill_disk::sync_directory;
 use rumormill_node::archive::Contents;
-use rumormill_node::atomic_file::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{self, Draft, PRIVATE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
@@ -460,8 +460,8 @@ fn read_if_present(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
 }
 
 fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
-    let written =
-        Draft::write(hidden_sibling(path, "new"), text, None, PRIVATE).and_then(|draft| draft.replace(path));
+    let written = Draft::write(hidden_sibling(path, "new"), text, None, PRIVATE)
+        .and_then(|draft| atomic_file::replace(draft, path));
     written.with_context(|| format!("failed to write {}", path.display()))
 }
 

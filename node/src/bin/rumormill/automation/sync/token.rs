@@ -1,6 +1,6 @@
 //! Warns before the access token of `sync` expires. The process then exits, and no deployment reaches the machine.
 
-use rumormill_agent::tokens::validity_s;
+use rumormill_api::access::validity_s;
 use rumormill_api::duration;
 use std::future::pending;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -4,7 +4,7 @@ use super::source::Source;
 use crate::support::connect::count_with_noun;
 use crate::support::locked_file::resolve_replaceable_file;
 use anyhow::{Context, anyhow, bail, ensure};
-use rumormill_node::atomic_file::{Draft, PRIVATE};
+use rumormill_node::atomic_file::{self, Draft, PRIVATE};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -74,6 +74,6 @@ impl BackupFile {
         );
         self.file.sync_all()?;
         drop(self.file);
-        Ok(self.draft.replace(&self.target)?)
+        Ok(atomic_file::replace(self.draft, &self.target)?)
     }
 }

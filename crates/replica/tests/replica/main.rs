@@ -1,0 +1,6 @@
+//! Tests replicas through their public interface.
+
+mod counter;
+mod dashboard;
+mod in_memory;
+mod sockets;
