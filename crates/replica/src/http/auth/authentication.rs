@@ -191,6 +191,7 @@ impl Authenticator {
     }
 
     /// Derives from `token` a token that is valid only at `node` and has the same lifetime.
+    #[cfg(feature = "observers")]
     pub(crate) fn issue_failover_token(&self, token: &str, node: &NodeId) -> Option<String> {
         self.token_proofs.as_ref().or(self.proofs.as_ref())?.derive_token_for_node(token, node)
     }
