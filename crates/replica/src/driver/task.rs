@@ -135,7 +135,6 @@ impl<L: Logic> DriverHandle<L> {
     }
 
     /// Returns `true` if the node is no longer a member of its cluster.
-    #[cfg(feature = "testing")]
     pub(crate) fn has_exit_reason(&self) -> bool {
         self.exit_reason.borrow().is_some()
     }

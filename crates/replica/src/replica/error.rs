@@ -1,6 +1,7 @@
 //! The errors of a replica's operations.
 
 use super::snapshot::InvalidSnapshot;
+use crate::driver::ExitReason;
 use crate::net::address::{InvalidAddress, OutOfReach};
 use crate::trust::CertificateError;
 use rumormill_api::stopped::Stopped;
@@ -63,7 +64,7 @@ pub enum StartError {
     },
 }
 
-/// The reason that a replica does not have its cluster's state. It keeps trying, unless it has stopped.
+/// The reason that a replica does not have its cluster's state. It keeps trying, unless it has left or stopped.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SyncError {
@@ -83,9 +84,33 @@ pub enum SyncError {
         /// The seeds that have not responded, if the replica is waiting for them.
         awaited_seeds: Vec<Address>,
     },
+    /// The replica has left, because another member has its name. It receives no more changes.
+    #[error("the cluster has another replica with this name{}; call `name` with a unique one", describe_place(.other))]
+    #[non_exhaustive]
+    NameTaken {
+        /// The address of the other replica, if it has one.
+        other: Option<Address>,
+    },
+    /// The replica has no [cluster keys](super::ReplicaBuilder::keys), and has stopped because a seed has rejected it after its start.
+    #[error("{reason}")]
+    #[non_exhaustive]
+    KeyRejected {
+        /// The cause, with a remedy.
+        reason: String,
+    },
     /// The replica has stopped, or has left before its first sync.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+}
+
+impl From<ExitReason> for SyncError {
+    fn from(reason: ExitReason) -> Self {
+        match reason {
+            ExitReason::NameTaken { other } => Self::NameTaken { other },
+            ExitReason::KeyRejected { reason } => Self::KeyRejected { reason },
+            ExitReason::Left | ExitReason::ShutDown | ExitReason::Failed => Stopped.into(),
+        }
+    }
 }
 
 /// The reason that a replica has rejected a write. The state is unchanged.
@@ -110,6 +135,10 @@ pub enum LeaveError {
     /// The replica has stopped without leaving.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+}
+
+fn describe_place(address: &Option<Address>) -> String {
+    address.as_ref().map_or_else(String::new, |address| format!(" at {address}"))
 }
 
 fn describe_wait(awaited_seeds: &[Address]) -> String {

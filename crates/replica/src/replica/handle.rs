@@ -134,6 +134,7 @@ impl<S: SendState> Replica<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, SyncError> {
+        self.check_exclusion().await?;
         if !*self.shared.is_synced.borrow() {
             match timeout_at(self.shared.started_at + STARTUP_WAIT, self.synced()).await {
                 Ok(result) => result?,
@@ -180,8 +181,8 @@ impl<S: SendState> Replica<S> {
             }
             tokio::select! {
                 biased;
-                changed = changes.changed() => changed?,
-                _ = self.exited() => return Err(Stopped.into()),
+                Ok(()) = changes.changed() => {}
+                reason = self.exited() => return Err(reason.into()),
             }
         }
     }
@@ -200,15 +201,16 @@ impl<S: SendState> Replica<S> {
     /// [restored](super::ReplicaBuilder::restore) replica that has been synced before waits at most 10 s for a peer.
     ///
     /// # Errors
-    /// Fails if a seed has rejected the replica and no peer has accepted it, or if the replica has stopped.
+    /// Fails if a seed has rejected the replica and no peer has accepted it, if another member has its name, or if it has stopped.
     pub async fn synced(&self) -> Result<(), SyncError> {
+        self.check_exclusion().await?;
         let mut is_synced = self.shared.is_synced.clone();
         let mut was_rejected = false;
         loop {
             tokio::select! {
                 biased;
-                result = is_synced.wait_for(|is_synced| *is_synced) => return result.map(drop).map_err(|_| Stopped.into()),
-                _ = self.exited() => return Err(Stopped.into()),
+                true = async { is_synced.wait_for(|is_synced| *is_synced).await.is_ok() } => return Ok(()),
+                reason = self.exited() => return Err(reason.into()),
                 () = sleep(REJECTION_WAIT) => {}
             }
             match self.check_rejection().await {
@@ -299,6 +301,17 @@ impl<S: SendState> Replica<S> {
     /// Waits until the replica has left, has lost a name conflict, has been shut down or has failed, and returns the reason.
     pub async fn exited(&self) -> ExitReason {
         self.driver.exit_reason().await
+    }
+
+    /// Fails if the replica is out of its cluster against the application's will, so that its state will not change again.
+    async fn check_exclusion(&self) -> Result<(), SyncError> {
+        if !self.driver.has_exit_reason() {
+            return Ok(());
+        }
+        match self.exited().await.into() {
+            SyncError::Stopped(_) => Ok(()),
+            error => Err(error),
+        }
     }
 
     async fn check_rejection(&self) -> Result<(), SyncError> {

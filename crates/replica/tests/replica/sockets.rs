@@ -99,6 +99,23 @@ async fn peer_with_another_key_or_none_is_rejected() {
 }
 
 #[tokio::test]
+async fn replica_that_loses_its_name_says_so_instead_of_serving_a_frozen_state() {
+    let a = start_with_data(builder("a")).await;
+    let b = builder("b").join(a.url()).start().await.unwrap();
+    wait_for_sum(&b, 1).await;
+    let twin = builder("b").join(a.url()).start().await.unwrap();
+    let loser = within_limit(async {
+        tokio::select! {
+            _ = b.exited() => &b,
+            _ = twin.exited() => &twin,
+        }
+    })
+    .await;
+    assert!(matches!(loser.read(Counter::sum).await, Err(SyncError::NameTaken { .. })));
+    assert!(matches!(loser.wait_for(|_| false).await, Err(SyncError::NameTaken { .. })));
+}
+
+#[tokio::test]
 async fn unsafe_or_invalid_settings_are_errors() {
     let error = async |builder: ReplicaBuilder<Counter>| builder.start().await.unwrap_err();
     assert!(matches!(
