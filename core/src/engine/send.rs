@@ -471,7 +471,7 @@ impl<S: State> Engine<S> {
         }
         if frame.len() > bytes_max {
             let reason = alloc::format!(
-                "a {} message has {} bytes, and at most {bytes_max} can be sent; return large deltas in batches",
+                "a {} message has {} bytes, and at most {bytes_max} can be sent; keep digests small, and return large deltas in batches",
                 kind.as_str(),
                 frame.len()
             );

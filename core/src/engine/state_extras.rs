@@ -1,7 +1,7 @@
 //! Calls the [extras](crate::state::StateExtras) that the engine needs in several places, or their plain alternatives.
 
 use super::Engine;
-use crate::state::{Comparison, State};
+use crate::state::{Comparison, State, Version};
 use crate::time::Instant;
 
 impl<S: State> Engine<S> {
@@ -25,7 +25,8 @@ impl<S: State> Engine<S> {
             (None, Some(theirs)) => {
                 matches!(self.state.compare(theirs), Comparison::Newer | Comparison::Conflict).into()
             }
-            (None, None) => self.state.version().writes.min(1),
+            // Not every state can count its writes, so the hash also decides.
+            (None, None) => (self.state.version() != Version::default()).into(),
         }
     }
 

@@ -85,7 +85,8 @@
 //! // In a test:
 //! assert_state_laws(|_writer| Numbers::default(), |state, number, _now| state.add([number].into()), |state| state.0.clone());
 //!
-//! // In the program, write through the engine, which broadcasts the news. The closure also returns a result for the caller.
+//! // With `rumormill-replica`, write through `Replica::write`. Without it, write through the engine, which broadcasts the news.
+//! // The closure also returns a result for the caller.
 //! # let now = Instant::ZERO;
 //! # let config = EngineConfig::new("demo", NodeId::new("alpha").unwrap());
 //! let mut engine = Engine::new(config, Numbers::default(), 42, now).unwrap();
@@ -142,11 +143,14 @@ impl Comparison {
 }
 
 /// A compact summary of a state, used to detect differences between replicas.
+///
+/// An empty state should have the default version. With any other, a node assumes that it has data, which it must hand to a peer
+/// before it leaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Version {
     /// A hash that is equal on replicas that have seen the same writes and have the same contents.
     pub hash: StateHash,
-    /// The number of writes that the state has seen.
+    /// The number of writes that the state has seen. A state that cannot count them returns the number of its entries.
     pub writes: u64,
 }
 
@@ -224,10 +228,10 @@ pub struct DecodeError;
 /// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
 ///
 /// The first eight methods are required, and the others have defaults. [The module's example](self#example) implements a set,
-/// `examples/strategies.rs` a counter, and [`Text`](crate::Text) a register. Write to a state with
-/// [`Engine::write`](crate::Engine::write), and test it with [`assert_state_laws`].
+/// `examples/strategies.rs` a counter, and [`Text`](crate::Text) a register. Test a state with [`assert_state_laws`].
 ///
-/// The package `rumormill-replica` runs any state on WebSockets, in a test cluster and in the dashboard. For a small value,
+/// The package `rumormill-replica` runs any state on WebSockets, in a test cluster and in the dashboard. Write to it with
+/// `Replica::write`, or with [`Engine::write`](crate::Engine::write) on your own transport. For a small value,
 /// [`Merge`](crate::Merge) needs only one method, but sends the whole value with each change.
 ///
 /// Digests and deltas are encoded with [postcard](https://docs.rs/postcard), which stores no field names. Their types must be the same on all nodes, and

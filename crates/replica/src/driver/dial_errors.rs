@@ -17,7 +17,7 @@ pub struct DialErrors {
     recent: VecDeque<FailedDial>,
     /// The latest address that has rejected this node's credentials or cluster name, and the reason.
     rejection: Option<(Address, String)>,
-    has_been_accepted: bool,
+    ignores_rejection: bool,
 }
 
 #[derive(Debug)]
@@ -46,13 +46,20 @@ impl DialErrors {
         self.rejection = Some((address.clone(), reason.to_owned()));
     }
 
-    pub(crate) fn on_accepted_by_peer(&mut self) {
-        self.has_been_accepted = true;
+    /// Makes [`rejection`](Self::rejection) return `None` from now on.
+    pub(crate) fn ignore_rejections(&mut self) {
+        self.ignores_rejection = true;
     }
 
     /// Returns the latest rejection of this node's credentials, unless any peer has accepted them.
     pub fn rejection(&self) -> Option<&(Address, String)> {
-        if self.has_been_accepted { None } else { self.rejection.as_ref() }
+        if self.ignores_rejection { None } else { self.rejection.as_ref() }
+    }
+
+    /// Like [`rejection`](Self::rejection), but also returns that of a seed without which the first sync cannot end.
+    pub(crate) fn blocking_rejection<S: State>(&self, engine: &Engine<S>) -> Option<&(Address, String)> {
+        self.rejection()
+            .or_else(|| self.rejection.as_ref().filter(|(seed, _)| engine.awaited_seeds().contains(seed)))
     }
 
     pub fn remove(&mut self, address: &Address) {

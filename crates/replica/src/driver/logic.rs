@@ -1,5 +1,6 @@
 //! The state machine that a driver runs, and the reasons for which it ends.
 
+use super::dial_errors::DialErrors;
 use rumormill_core::{Address, Engine, Event, Input, Instant, LinkId, Output, State};
 
 /// The logic that a driver runs: a state machine that contains an engine.
@@ -20,6 +21,9 @@ pub trait Logic: Send + 'static {
 
     /// Publishes an event that the driver has logged.
     fn on_event(&mut self, event: Event, now: Instant);
+
+    /// Called when all outputs have been performed.
+    fn on_idle(&mut self, _dial_errors: &DialErrors) {}
 
     /// Receives the version of Rumormill that the peer of a new link runs.
     fn on_peer_version(&mut self, _link: LinkId, _version: &str, _now: Instant) {}

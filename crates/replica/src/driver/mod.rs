@@ -11,5 +11,6 @@ pub mod scheduling;
 mod task;
 
 pub use acceptor::{AcceptedConnection, Acceptor};
+pub(crate) use dial_errors::DialErrors;
 pub use logic::{ExitReason, Logic};
 pub use task::{Driver, DriverHandle, Environment};

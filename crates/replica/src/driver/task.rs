@@ -339,7 +339,7 @@ impl<L: Logic> Driver<L> {
                         log::engine_event(node, &event);
                     }
                     if matches!(&event, Event::Member { id, .. } if id != node) {
-                        self.dial_errors.on_accepted_by_peer();
+                        self.dial_errors.ignore_rejections();
                     }
                     self.record_exit_reason(&event);
                     self.logic.on_event(event, now);
@@ -348,6 +348,7 @@ impl<L: Logic> Driver<L> {
                 _ => {}
             }
         }
+        self.logic.on_idle(&self.dial_errors);
         if self.engine().is_stopped() {
             for call in std::mem::take(&mut self.calls_after_leave) {
                 call(self);

@@ -39,7 +39,9 @@ use std::fmt;
 ///
 /// std::fs::write("bloom.tmp", replica.save().await?)?;
 /// std::fs::rename("bloom.tmp", "bloom.bin")?;
-/// replica.leave().await?;
+/// if let Err(error) = replica.leave().await {
+///     eprintln!("{error}");
+/// }
 /// replica.shutdown().await;
 /// # Ok(())
 /// # }

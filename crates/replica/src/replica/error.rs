@@ -68,7 +68,7 @@ pub enum StartError {
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SyncError {
-    /// A seed has another cluster key, cluster name or kind of state, or belongs to another cluster. No peer has accepted the replica.
+    /// A seed has another cluster key, cluster name or kind of state, or belongs to another cluster. No other peer has supplied the state.
     #[error("failed to join {seed}: {reason}")]
     #[non_exhaustive]
     Rejected {
@@ -103,6 +103,19 @@ pub enum SyncError {
     Stopped(#[from] Stopped),
 }
 
+impl SyncError {
+    /// Creates a [`Rejected`](Self::Rejected). A remedy that names the options of the command is replaced.
+    pub(super) fn rejected(seed: Address, reason: String) -> Self {
+        let reason = match reason.split_once("; ") {
+            Some((cause, remedy)) if remedy.contains("--") => {
+                format!("{cause}; check the calls of `keys`, `cluster` and `certificate` on both replicas")
+            }
+            _ => reason,
+        };
+        Self::Rejected { seed, reason }
+    }
+}
+
 impl From<ExitReason> for SyncError {
     fn from(reason: ExitReason) -> Self {
         match reason {
@@ -120,6 +133,9 @@ pub enum WriteError {
     /// The replica is leaving or has left, so no peer would receive the write.
     #[error("the replica is leaving its cluster, or has left it")]
     Left,
+    /// The replica has left, because another member has its name.
+    #[error("the cluster has another replica with this name; call `name` with a unique one")]
+    NameTaken,
     /// The replica has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
@@ -143,7 +159,7 @@ fn describe_place(address: &Option<Address>) -> String {
 
 fn describe_wait(awaited_seeds: &[Address]) -> String {
     if awaited_seeds.is_empty() {
-        return "; retry later".to_owned();
+        return "; retry later, and check the logs of its peers".to_owned();
     }
     let seeds: Vec<&str> = awaited_seeds.iter().map(Address::as_str).collect();
     format!(

@@ -113,7 +113,9 @@ impl<S: SendState> Replica<S> {
     ) -> Result<Result<T, E>, WriteError> {
         self.call(|driver| {
             if !is_active_member(driver) {
-                return Err(WriteError::Left);
+                let is_name_taken =
+                    matches!(*driver.exit_reason.borrow(), Some(ExitReason::NameTaken { .. }));
+                return Err(if is_name_taken { WriteError::NameTaken } else { WriteError::Left });
             }
             let now = driver.now();
             let result = driver.logic.guarded.engine.write(now, |state| write(state, now));
@@ -198,10 +200,11 @@ impl<S: SendState> Replica<S> {
     /// Waits until the first sync has ended, without a time limit.
     ///
     /// A replica without seeds is synced immediately. Otherwise it needs the state of a synced peer, or a response from every seed. A
-    /// [restored](super::ReplicaBuilder::restore) replica that has been synced before waits at most 10 s for a peer.
+    /// [restored](super::ReplicaBuilder::restore) replica that has been synced before waits at most 10 s for a peer, unless one rejects it.
     ///
     /// # Errors
-    /// Fails if a seed has rejected the replica and no peer has accepted it, if another member has its name, or if it has stopped.
+    /// Fails if a seed has rejected the replica and no peer can replace that seed, if another member has the replica's name, or if it
+    /// has stopped.
     pub async fn synced(&self) -> Result<(), SyncError> {
         self.check_exclusion().await?;
         let mut is_synced = self.shared.is_synced.clone();
@@ -220,13 +223,18 @@ impl<S: SendState> Replica<S> {
         }
     }
 
-    /// Ends the wait for seeds that do not respond, so that the replica is synced with the state that it has. Returns `false` if it was
+    /// Ends the wait for seeds that do not respond or reject the replica, so that the replica is synced with the state that it has. Returns `false` if it was
     /// not waiting. Use this for the first replica of a new cluster, or if all others are permanently lost.
     ///
     /// # Errors
     /// Fails if the replica has stopped.
     pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
-        self.call(|driver| driver.logic.guarded.accept_data_loss(driver.clock.now())).await
+        self.call(|driver| {
+            let was_rejected = !*driver.logic.is_synced.borrow() && driver.dial_errors.rejection().is_some();
+            driver.dial_errors.ignore_rejections();
+            driver.logic.guarded.accept_data_loss(driver.clock.now()) || was_rejected
+        })
+        .await
     }
 
     /// Returns the state as bytes for [`restore`](super::ReplicaBuilder::restore). In addition to the result of
@@ -315,8 +323,8 @@ impl<S: SendState> Replica<S> {
     }
 
     async fn check_rejection(&self) -> Result<(), SyncError> {
-        match self.call(|driver| driver.dial_errors.rejection().cloned()).await? {
-            Some((seed, reason)) => Err(SyncError::Rejected { seed, reason }),
+        match self.call(|driver| driver.dial_errors.blocking_rejection(driver.engine()).cloned()).await? {
+            Some((seed, reason)) => Err(SyncError::rejected(seed, reason)),
             None => Ok(()),
         }
     }

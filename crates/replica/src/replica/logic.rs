@@ -2,7 +2,7 @@
 
 #[cfg(feature = "dashboard")]
 use super::recorder::Recorder;
-use crate::driver::Logic;
+use crate::driver::{DialErrors, Logic};
 use rumormill_core::engine::SyncState;
 use rumormill_core::identity::GuardedEngine;
 use rumormill_core::{Engine, Event, Input, Instant, Output, State};
@@ -53,13 +53,16 @@ impl<S: SendState> Logic for ReplicaLogic<S> {
     }
 
     fn poll(&mut self, now: Instant) -> Option<Output> {
-        let output = self.guarded.poll(now);
-        if output.is_none() {
-            let is_synced = self.engine().sync_status().state == SyncState::Synced;
-            self.is_synced
-                .send_if_modified(|was_synced| std::mem::replace(was_synced, is_synced) != is_synced);
-        }
-        output
+        self.guarded.poll(now)
+    }
+
+    fn on_idle(&mut self, dial_errors: &DialErrors) {
+        let is_engine_synced = self.engine().sync_status().state == SyncState::Synced;
+        self.is_synced.send_if_modified(|was_synced| {
+            // A restored engine stops waiting for its peers, but one that has rejected it probably has newer data.
+            let is_synced = is_engine_synced && (*was_synced || dial_errors.rejection().is_none());
+            std::mem::replace(was_synced, is_synced) != is_synced
+        });
     }
 
     fn deadline(&self) -> Option<Instant> {

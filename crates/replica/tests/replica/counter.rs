@@ -10,11 +10,16 @@ use std::sync::LazyLock;
 pub(crate) struct Counter {
     pub(crate) writer: Writer,
     counts: VersionVector,
+    reports_write_count: bool,
 }
 
 impl Counter {
     pub(crate) fn new(writer: Writer) -> Self {
-        Self { writer, counts: VersionVector::default() }
+        Self { writer, counts: VersionVector::default(), reports_write_count: true }
+    }
+
+    pub(crate) fn without_write_count(writer: Writer) -> Self {
+        Self { reports_write_count: false, ..Self::new(writer) }
     }
 
     pub(crate) fn increment(&mut self, _now: Instant) -> Merged<VersionVector> {
@@ -38,7 +43,7 @@ impl State for Counter {
     type Delta = VersionVector;
 
     fn version(&self) -> Version {
-        Version { hash: self.counts.hash(), writes: self.counts.total() }
+        Version { hash: self.counts.hash(), writes: if self.reports_write_count { self.sum() } else { 0 } }
     }
 
     fn digest(&mut self, _theirs: Option<&VersionVector>) -> VersionVector {
@@ -75,7 +80,7 @@ impl State for Counter {
     }
 
     fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError> {
-        Ok(Self { writer, counts: postcard::from_bytes(bytes).map_err(|_| DecodeError)? })
+        Ok(Self { counts: postcard::from_bytes(bytes).map_err(|_| DecodeError)?, ..Self::new(writer) })
     }
 
     fn writers(&self) -> Vec<&Writer> {

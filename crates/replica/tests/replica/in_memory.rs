@@ -127,11 +127,25 @@ async fn leave_fails_until_a_peer_has_the_writes() {
 
 #[tokio::test(start_paused = true)]
 async fn last_node_can_leave_only_without_data() {
-    let empty = Cluster::start(Counter::new, 1).await;
-    assert_eq!(empty.node(0).leave().await, Ok(()));
-    let cluster = Cluster::start(Counter::new, 1).await;
+    for create in [Counter::new, Counter::without_write_count] {
+        let empty = Cluster::start(create, 1).await;
+        assert_eq!(empty.node(0).leave().await, Ok(()));
+        let cluster = Cluster::start(create, 1).await;
+        cluster.node(0).write(Counter::increment).await.unwrap();
+        assert_eq!(cluster.node(0).leave().await, Err(LeaveError::Unconfirmed));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn state_without_a_write_count_leaves_only_after_a_handoff() {
+    let cluster = Cluster::start(Counter::without_write_count, 2).await;
+    cluster.partition(&[0], &[1]);
     cluster.node(0).write(Counter::increment).await.unwrap();
     assert_eq!(cluster.node(0).leave().await, Err(LeaveError::Unconfirmed));
+    cluster.heal();
+    cluster.converged().await;
+    assert_eq!(cluster.node(0).leave().await, Ok(()));
+    assert_eq!(cluster.node(1).read(Counter::sum).await, Ok(1));
 }
 
 #[tokio::test(start_paused = true)]

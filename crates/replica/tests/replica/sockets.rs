@@ -4,7 +4,7 @@ use crate::counter::{
     Counter, KEY, builder, cluster_name, keyless, start_with_data, wait_for_sum, within_limit,
 };
 use rumormill_replica::trust::Key;
-use rumormill_replica::{InvalidSnapshot, Replica, ReplicaBuilder, StartError, SyncError, Text};
+use rumormill_replica::{InvalidSnapshot, Replica, ReplicaBuilder, StartError, SyncError, Text, WriteError};
 
 fn text(kind: &str) -> ReplicaBuilder<Text> {
     let builder = Replica::builder(kind, |writer| Text::new(writer.node, writer.generation));
@@ -89,13 +89,45 @@ async fn peer_with_another_key_or_none_is_rejected() {
     let a = start_with_data(builder("a")).await;
     let other = keyless("b").keys(Key::random()).join(a.url()).start().await.unwrap();
     let insecure = keyless("c").insecure().join(a.url()).start().await.unwrap();
-    assert!(rejection(other.read(Counter::sum).await.unwrap_err()).starts_with("no key matched"));
+    let reason = rejection(other.read(Counter::sum).await.unwrap_err());
+    assert!(reason.starts_with("no key matched") && reason.contains("`keys`"), "{reason}");
     assert!(
         rejection(insecure.read(Counter::sum).await.unwrap_err())
             .starts_with("the peer requires a cluster key")
     );
     assert!(matches!(keyless("d").join(a.url()).start().await, Err(StartError::KeyRejected { .. })));
     assert_eq!(a.members().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn rejection_by_an_awaited_seed_is_reported_although_another_peer_accepts() {
+    let stranger = keyless("c").keys(Key::random()).start().await.unwrap();
+    let a = builder("a").join(stranger.url()).start().await.unwrap();
+    let b = builder("b").join(stranger.url()).join(a.url()).start().await.unwrap();
+    within_limit(async {
+        while b.members().await.unwrap().len() < 2 {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+    assert!(rejection(within_limit(b.synced()).await.unwrap_err()).starts_with("no key matched"));
+}
+
+#[tokio::test]
+async fn restored_replica_that_is_rejected_serves_no_old_state_by_itself() {
+    let a = start_with_data(builder("a")).await;
+    a.synced().await.unwrap();
+    let saved = a.save().await.unwrap();
+    let b = keyless("b").keys(Key::random()).restore(saved).join(a.url()).start().await.unwrap();
+    rejection(b.read(Counter::sum).await.unwrap_err());
+
+    // Without the rejection, the replica would stop waiting after 10 s.
+    tokio::time::pause();
+    tokio::time::sleep(std::time::Duration::from_secs(20)).await;
+    tokio::time::resume();
+    rejection(b.read(Counter::sum).await.unwrap_err());
+    assert_eq!(b.accept_data_loss().await, Ok(true));
+    assert_eq!(b.read(Counter::sum).await, Ok(1));
 }
 
 #[tokio::test]
@@ -112,6 +144,7 @@ async fn replica_that_loses_its_name_says_so_instead_of_serving_a_frozen_state()
     })
     .await;
     assert!(matches!(loser.read(Counter::sum).await, Err(SyncError::NameTaken { .. })));
+    assert_eq!(loser.write(Counter::increment).await, Err(WriteError::NameTaken));
     assert!(matches!(loser.wait_for(|_| false).await, Err(SyncError::NameTaken { .. })));
 }
 
