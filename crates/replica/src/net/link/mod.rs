@@ -99,7 +99,7 @@ pub struct LinkEnd {
     pub reports: mpsc::Sender<LinkEvent>,
 }
 
-/// Returns the task of a link to an address. It replaces [`dial`] and [`run_link`] in a test cluster.
+/// Returns the task of a link to an address. It replaces `dial` and `run_link` in a test cluster.
 pub type LinkOpener = Box<dyn Fn(Address, LinkEnd) -> BoxFuture<'static, ()> + Send>;
 
 impl LinkInbox {
