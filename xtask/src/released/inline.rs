@@ -24,23 +24,26 @@ pub(super) fn inline_reexports(files: &mut BTreeMap<String, Vec<u8>>) -> Result<
     }
     let read =
         |path: &str| Ok::<_, anyhow::Error>(str::from_utf8(files.get(path).context("a file is missing")?)?);
-    let mut manifest = read("node/Cargo.toml")?
-        .replace("\n[features]\ndefault = [", "\n[features]\nobservers = []\ndefault = [\"observers\", ");
+    let mut manifest = read("node/Cargo.toml")?.to_owned();
     let root = changed.get_mut("node/src/lib.rs").context("node has no library")?;
     // Some items and match arms are unused within one package.
     *root = format!("#![allow(warnings)]\n{root}");
     for (directory, module) in PACKAGES {
-        *root += &format!("mod {module};\n");
-        manifest = add_dependencies(&manifest, read(&format!("{directory}/Cargo.toml"))?)?;
+        if let Ok(other) = read(&format!("{directory}/Cargo.toml")) {
+            *root += &format!("mod {module};\n");
+            manifest = add_dependencies(&manifest, other)?;
+        }
     }
-    for module in API_MODULES {
-        *root += &format!("mod {module};\n");
+    // 0.7.0 has no `replica`.
+    if let Ok(page) = read("crates/replica/assets/no-page.html") {
+        for module in API_MODULES {
+            *root += &format!("mod {module};\n");
+        }
+        manifest = manifest
+            .replace("\n[features]\ndefault = [", "\n[features]\nobservers = []\ndefault = [\"observers\", ");
+        changed.insert("node/src/assets/no-page.html".into(), page.to_owned());
     }
     changed.insert("node/Cargo.toml".into(), manifest);
-    changed.insert(
-        "node/src/assets/no-page.html".into(),
-        read("crates/replica/assets/no-page.html")?.to_owned(),
-    );
     files.extend(changed.into_iter().map(|(path, text)| (path, text.into_bytes())));
     Ok(())
 }

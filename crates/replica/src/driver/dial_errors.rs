@@ -56,10 +56,12 @@ impl DialErrors {
         if self.ignores_rejection { None } else { self.rejection.as_ref() }
     }
 
-    /// Like [`rejection`](Self::rejection), but also returns that of a seed without which the first sync cannot end.
-    pub(crate) fn blocking_rejection<S: State>(&self, engine: &Engine<S>) -> Option<&(Address, String)> {
-        self.rejection()
-            .or_else(|| self.rejection.as_ref().filter(|(seed, _)| engine.awaited_seeds().contains(seed)))
+    /// Returns the latest rejection if it is from a seed for which the first sync is waiting.
+    pub(crate) fn rejection_by_awaited_seed<S: State>(
+        &self,
+        engine: &Engine<S>,
+    ) -> Option<&(Address, String)> {
+        self.rejection.as_ref().filter(|(seed, _)| engine.awaited_seeds().contains(seed))
     }
 
     pub fn remove(&mut self, address: &Address) {

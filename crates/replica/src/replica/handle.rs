@@ -199,7 +199,7 @@ impl<S: SendState> Replica<S> {
 
     /// Waits until the first sync has ended, without a time limit.
     ///
-    /// A replica without seeds is synced immediately. Otherwise it needs the state of a synced peer, or a response from every seed. A
+    /// A replica without seeds waits 1.5 s for its former peers. Otherwise it needs the state of a synced peer, or a response from every seed. A
     /// [restored](super::ReplicaBuilder::restore) replica that has been synced before waits at most 10 s for a peer, unless one rejects it.
     ///
     /// # Errors
@@ -323,7 +323,14 @@ impl<S: SendState> Replica<S> {
     }
 
     async fn check_rejection(&self) -> Result<(), SyncError> {
-        match self.call(|driver| driver.dial_errors.blocking_rejection(driver.engine()).cloned()).await? {
+        // Until then, a peer that has accepted the replica may end its own first sync, and so replace the seed.
+        let is_overdue = self.shared.started_at.elapsed() >= STARTUP_WAIT;
+        let rejection = self.call(move |driver| {
+            let by_awaited_seed =
+                driver.dial_errors.rejection_by_awaited_seed(driver.engine()).filter(|_| is_overdue);
+            driver.dial_errors.rejection().or(by_awaited_seed).cloned()
+        });
+        match rejection.await? {
             Some((seed, reason)) => Err(SyncError::rejected(seed, reason)),
             None => Ok(()),
         }
