@@ -446,7 +446,7 @@ pub struct EngineConfig {
     /// The cluster name. Links to nodes of a different cluster are rejected.
     pub cluster: String,
     /// The name of the [`State`](crate::State)'s type, such as `bloom-v1`. Links to nodes with another kind are rejected, before
-    /// either side decodes the other's data. The default is `None`, which stands for [`Store`](crate::Store).
+    /// either side decodes the other's data. The default is `None`, which means [`Store`](crate::Store).
     pub state_kind: Option<String>,
     /// The name of this node.
     pub id: NodeId,

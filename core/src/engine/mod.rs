@@ -24,7 +24,7 @@
 // | `replication` | `acks`; `readiness` after the first sync; `divergence` that repair cannot fix; `grown_batches` on fast links; `comparison_pause` and `digest_patches`, which reduce the digests of outbound-only nodes |
 // | `connections` | `congestion` and receipts; `dead_links`; `outbound_only` nodes and their `hub` |
 // | reporting | `event`, `notice`, `stats`, `status`, `introspection` |
-// | here | `settings` and seeds; `seed_names`; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the guards; the store's `state_extras`; the `preview` of a future version; `instantiate`, which shortens debug builds |
+// | here | `settings` and seeds; `seed_names`; `save`; `suspension` of the process; the `urgency` of frames; `guard_hooks` for the guards; the store's `state_extras`; the `preview` of a future version; rumor `mongering`, for the simulator; `instantiate`, which shortens debug builds |
 //
 // `base::role` lists what each kind of peer may do.
 
@@ -40,6 +40,7 @@ mod guard_hooks;
 mod instantiate;
 mod introspection;
 mod io;
+mod mongering;
 mod notice;
 mod preview;
 mod random_gossip;
@@ -149,6 +150,7 @@ pub struct Engine<S: State> {
 
     // The engine's parts. The fields of each are private to its file.
     round_timer: rounds::RoundTimer,
+    interest: mongering::Interest,
     frame_counter: send::FrameCounter,
     suspension: suspension::Suspension,
     saved_contacts: save::SavedContacts,
@@ -221,6 +223,7 @@ impl<S: State> Engine<S> {
             first_sync: FirstSync::new(&config, has_data, now),
             instance_lists: InstanceLists::default(),
             round_timer: rounds::RoundTimer::new(now + first),
+            interest: Default::default(),
             frame_counter: Default::default(),
             suspension: suspension::Suspension::new(now),
             saved_contacts: Default::default(),

@@ -47,6 +47,7 @@ impl<S: State> Engine<S> {
         for partner in &partners {
             self.queue_round_summary(partner);
         }
+        self.open_contacts(&partners);
         partners
     }
 

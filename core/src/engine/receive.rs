@@ -35,6 +35,9 @@ impl<S: State> Engine<S> {
         let first_output = self.outputs.len();
         self.apply_extensions(from, kind, &frame.extensions, now);
         let news = self.on_message(from, frame.message, &frame.extensions, now)?;
+        if matches!(kind, MessageKind::InSync | MessageKind::Deferred | MessageKind::Digest) {
+            self.close_contact(from);
+        }
         // The request can refer to the writes of this message.
         self.on_ack_request(from, frame.extensions, now);
         if matches!(

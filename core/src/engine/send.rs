@@ -344,12 +344,16 @@ impl<S: State> Engine<S> {
         let summary = outbox.take_summary()?;
         let is_round = matches!(summary.cause, Cause::Round | Cause::Silence);
         // No peer chooses an outbound-only node in its rounds, so that node needs both directions.
-        let mode = if is_round && !self.is_outbound_only() {
+        let mode = if self.is_mongering() || (is_round && !self.is_outbound_only()) {
             self.config.tuning.round_exchange_mode()
         } else {
             Mode::PushPull
         };
-        let compares_state = summary.hashes == Hashes::All && !self.must_yield_to_relay(id);
+        let compares_state = if self.is_mongering() {
+            self.send_contact(id)
+        } else {
+            summary.hashes == Hashes::All && !self.must_yield_to_relay(id)
+        };
         let store = compares_state.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(OutgoingMessage::new(Message::Summary { store, members, mode }, summary.cause))

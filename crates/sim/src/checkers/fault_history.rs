@@ -239,6 +239,10 @@ impl FaultHistory {
         if sim.has_cuts() || !self.paused_nodes.is_empty() || !sim.infrastructure_allows_convergence() {
             return None;
         }
+        // A rumor can die out before all nodes have it.
+        if sim.scenario().interest > 0 {
+            return None;
+        }
         // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed
         // node stops before it has introduced the joining nodes to each other.
         if !self.were_members_ever_connected.get() {

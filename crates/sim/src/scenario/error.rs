@@ -80,4 +80,7 @@ pub enum ScenarioError {
         /// The reason why the action is invalid.
         why: Box<ScenarioError>,
     },
+    /// Nodes are to lose interest, but do not use random gossip by push.
+    #[error("only nodes that push at random can lose interest: choose the strategy random and the mode push")]
+    Interest,
 }

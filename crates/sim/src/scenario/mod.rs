@@ -11,7 +11,7 @@ pub use error::ScenarioError;
 pub use rollout::{Defect, RolloutRule, RolloutStep, ServiceBehaviour, StartOptions, Symptom};
 
 use crate::latency::Latency;
-use rumormill_core::config::{FirstRound, Tuning};
+use rumormill_core::config::{FirstRound, Mode, Strategy, Tuning};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, Duration, NodeId};
@@ -44,6 +44,10 @@ pub struct Scenario {
     pub names: Vec<NodeId>,
     /// Gossip settings of all nodes.
     pub tuning: Tuning,
+    /// Turns random gossip by push into rumor mongering: a node stops spreading its writes after this many contacts that
+    /// deliver nothing new. Such a run is not checked for convergence. With 0, which is the default, no node ever stops.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub interest: u32,
     /// Timing of a node's first gossip round after it starts.
     pub first_round: FirstRound,
     /// Batch sizes and retention limits of the stores.
@@ -72,6 +76,7 @@ impl Default for Scenario {
             nodes: 5,
             names: Vec::new(),
             tuning: Tuning::default(),
+            interest: 0,
             first_round: FirstRound::default(),
             limits: Limits::default(),
             ahead: 0,
@@ -154,6 +159,11 @@ impl Scenario {
         Self { tuning, ..self }
     }
 
+    /// Replaces [`interest`](Self::interest).
+    pub fn with_interest(self, interest: u32) -> Self {
+        Self { interest, ..self }
+    }
+
     /// Replaces [`limits`](Self::limits).
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { limits, ..self }
@@ -203,6 +213,10 @@ impl Scenario {
             return Err(ScenarioError::Names(self.nodes));
         }
         self.tuning.check().map_err(ScenarioError::Tuning)?;
+        let is_random_push = self.tuning.strategy == Strategy::Random && self.tuning.mode == Mode::Push;
+        if self.interest > 0 && !is_random_push {
+            return Err(ScenarioError::Interest);
+        }
         self.network.check()?;
         if self.acts.len() > ACTS_MAX {
             return Err(ScenarioError::Acts(self.acts.len()));
@@ -285,4 +299,8 @@ impl Network {
         }
         self.latency.validation_error().map_or(Ok(()), |why| Err(ScenarioError::Latency(why)))
     }
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }

@@ -200,6 +200,7 @@ impl Sim {
             Engine::with_members(config, store, members, seed, now)
         };
         let mut engine = engine.expect("the scenario was validated");
+        engine.set_interest(self.scenario.interest);
         engine.rejoin(host.saved_peer_addresses.clone(), now);
         if recovered {
             for watch in &mut self.tracked_writes {

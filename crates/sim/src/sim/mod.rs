@@ -506,6 +506,11 @@ impl Sim {
         self.payloads_in_flight > 0 || self.running_engines().any(|engine| engine.has_pending_data())
     }
 
+    /// Returns the number of running nodes that are spreading a rumor in which they can [lose interest](Scenario::interest).
+    pub fn interested(&self) -> u32 {
+        self.running_engines().filter(|engine| engine.is_interested()).count() as u32
+    }
+
     fn running_engines(&self) -> impl Iterator<Item = &Engine<Store>> {
         self.hosts.iter().filter_map(|host| host.engine.as_ref())
     }
