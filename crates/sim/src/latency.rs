@@ -41,6 +41,46 @@ impl Default for Latency {
     }
 }
 
+/// The shape of a latency distribution. Append new variants, because the dashboard's links encode the variant index.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Variation {
+    /// The latency is constant.
+    Fixed,
+    /// The latency is uniformly distributed within ±50% of the median.
+    Even,
+    /// The latency has a long tail: 1% of the messages take more than four times the median.
+    LongTail,
+}
+
+impl Variation {
+    /// Returns the distribution with this shape and the given median.
+    pub fn around(self, median_us: Duration) -> Latency {
+        let us = median_us.as_micros();
+        match self {
+            Self::Fixed => Latency::Fixed(median_us),
+            Self::Even => {
+                Latency::Uniform { min_us: Duration::from_micros(us / 2), max_us: Duration::from_micros(us * 3 / 2) }
+            }
+            Self::LongTail => Latency::LongTail { median_us, p99_us: (median_us * 4).min(LATENCY_MAX) },
+        }
+    }
+
+    /// Returns the name of the shape.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Fixed => "fixed",
+            Self::Even => "even",
+            Self::LongTail => "long-tail",
+        }
+    }
+
+    /// Returns the shape with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Fixed, Self::Even, Self::LongTail].into_iter().find(|variation| variation.as_str() == name)
+    }
+}
+
 /// Number of equally likely steps into which the quantile tables `BELOW_MEDIAN` and `ABOVE_MEDIAN` divide the
 /// probability range. The highest latency has a probability of one in `STEPS`.
 const STEPS: u64 = 100_000;

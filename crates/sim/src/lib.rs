@@ -49,7 +49,7 @@ mod product;
 #[doc(hidden)]
 pub mod theory;
 #[doc(hidden)]
-pub mod spread;
+pub mod experiment;
 #[doc(hidden)]
 pub mod steady;
 #[doc(hidden)]
@@ -71,8 +71,6 @@ pub use scenario::{
 #[doc(hidden)]
 pub use scenarios::trace_hash_of;
 pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};
-#[doc(hidden)]
-pub use spread::{SpreadConfig, SpreadResult};
 #[doc(hidden)]
 pub use steady::{SteadyConfig, SteadyResult};
 pub use watch::{Delivery, Watch};

@@ -10,8 +10,23 @@ use rumormill_core::broadcast::tree::Tree;
 /// The result is log2 n + ln n, up to an additive constant (Pittel, "On Spreading a Rumor", SIAM Journal on
 /// Applied Mathematics 47, 1987, theorem 1).
 pub fn push_rounds(nodes: u32) -> f64 {
-    let n = f64::from(nodes.max(1));
-    n.log2() + n.ln()
+    push_rounds_with_fanout(nodes, 1)
+}
+
+/// Like [`push_rounds`], for pushes to f = `fanout` nodes per round. The informed nodes multiply by f + 1 in each round, and
+/// then the others shrink by a factor of e^f, which gives ln n / ln (f + 1) + ln n / f.
+pub fn push_rounds_with_fanout(nodes: u32, fanout: u32) -> f64 {
+    let ln_n = f64::from(nodes.max(1)).ln();
+    let fanout = f64::from(fanout);
+    ln_n / (fanout + 1.0).ln() + ln_n / fanout
+}
+
+/// Returns the fraction s of a large cluster that never receives a rumor, if a node stops pushing it after `k` useless contacts.
+///
+/// It is the solution below 1 of s = e^(−(k + 1)(1 − s)) (Demers et al., "Epidemic Algorithms for Replicated Database
+/// Maintenance", 1987, §1.4).
+pub fn residue(k: u32) -> f64 {
+    (0..100).fold(0.0, |s: f64, _| (-f64::from(k + 1) * (1.0 - s)).exp())
 }
 
 /// Returns the expected number of rounds until all nodes have a rumor, if each node makes a push-pull
@@ -68,6 +83,7 @@ mod tests {
     fn formulas_match_the_published_values() {
         assert!((push_rounds(1_000) - 16.87).abs() < 0.01, "{}", push_rounds(1_000));
         assert!((push_pull_rounds(1_000) - 8.22).abs() < 0.01, "{}", push_pull_rounds(1_000));
+        assert_eq!([1, 2, 3].map(|k| (residue(k) * 1e3).round()), [203.0, 60.0, 20.0]);
         assert_eq!(tree_hops(100, 2), Some(7));
         assert_eq!(tree_messages(100, 2), 198);
         assert_eq!((push_rounds(1), push_rounds(0)), (0.0, 0.0));

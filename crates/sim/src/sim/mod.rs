@@ -338,6 +338,11 @@ impl Sim {
         &self.acts_refused
     }
 
+    /// Returns the current gossip settings.
+    pub(crate) fn tuning(&self) -> Tuning {
+        self.tuning
+    }
+
     /// Returns the original scenario.
     pub fn scenario(&self) -> &Scenario {
         &self.scenario

@@ -49,6 +49,7 @@ pub struct Table {
 pub fn all() -> Vec<Table> {
     vec![
         rounds::gossip_rounds_table(),
+        rounds::rumor_mongering_table(),
         steady::steady_state_broadcast_table(),
         failures::mass_failure_table(),
         edits::concurrent_writes_table(),

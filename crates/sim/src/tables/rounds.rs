@@ -1,8 +1,7 @@
-//! The number of rounds that random gossip needs to reach all nodes, by cluster size.
+//! The published results on random gossip, as [experiments](crate::experiment): its rounds, and the residue of rumor mongering.
 
-use super::{Row, Table};
-use crate::spread::{self, SpreadConfig};
-use crate::theory;
+use super::{Row, Table, format_or_never};
+use crate::experiment::{Conditions, Measure, Spread, prediction};
 use rumormill_core::{Mode, Strategy};
 
 /// The cluster sizes to measure, each with the number of simulations to run at that size.
@@ -38,20 +37,56 @@ pub(super) fn gossip_rounds_table() -> Table {
 
 fn gossip_rounds_row(mode: Mode, nodes: u32, runs: u32) -> Row {
     Box::new(move || {
-        let config =
-            SpreadConfig { nodes, mode, runs, strategy: Strategy::Random, ..SpreadConfig::default() };
-        let results: Vec<_> =
-            spread::runs(&config).map(|result| result.expect("a valid configuration")).collect();
-        let rounds: Vec<u64> = results.iter().filter_map(|result| result.rounds).collect();
-        let informed = results.iter().map(|result| result.informed).min().unwrap_or(0);
+        let conditions = Conditions { nodes, mode, strategy: Strategy::Random, ..Conditions::default() };
+        let spreads = run_seeds(&conditions, runs);
+        let informed = spreads.iter().map(|spread| spread.informed).min().unwrap_or(0);
         vec![
             mode.to_string(),
             nodes.to_string(),
             runs.to_string(),
             format!("{:.0} %", f64::from(informed) * 100.0 / f64::from(nodes)),
-            format!("{:.1}", rounds.iter().sum::<u64>() as f64 / rounds.len().max(1) as f64),
-            rounds.iter().max().map_or_else(|| "never".into(), u64::to_string),
-            theory::rounds(mode, nodes).map_or_else(|| "–".into(), |rounds| format!("{rounds:.1}")),
+            format_mean(Measure::Rounds, &spreads, 1),
+            format_or_never(spreads.iter().filter_map(|spread| spread.rounds).max()),
+            format_theory(Measure::Rounds, &conditions, 1),
         ]
     })
+}
+
+pub(super) fn rumor_mongering_table() -> Table {
+    Table {
+        name: "rumors",
+        title: "Rumor mongering",
+        about: "1,000 nodes push at random, and each stops after k contacts that deliver nothing new. The residue is the \
+                fraction of the nodes that never receive the write. The figures are means over the seeds 1 to 20.\n\n\
+                **Comparison (theory).** The last column solves s = e^(−(k+1)(1−s)) (Demers et al. 1987).",
+        columns: &["k", "residue", "residue in theory"],
+        rows: (1..=5).map(rumor_mongering_row).collect(),
+    }
+}
+
+fn rumor_mongering_row(interest: u32) -> Row {
+    Box::new(move || {
+        let conditions =
+            Conditions { nodes: 1_000, strategy: Strategy::Random, mode: Mode::Push, interest, ..Conditions::default() };
+        let spreads = run_seeds(&conditions, 20);
+        vec![
+            interest.to_string(),
+            format_mean(Measure::Residue, &spreads, 4),
+            format_theory(Measure::Residue, &conditions, 4),
+        ]
+    })
+}
+
+fn run_seeds(conditions: &Conditions, runs: u32) -> Vec<Spread> {
+    (1..=runs).map(|seed| conditions.run(seed.into()).expect("the conditions are valid")).collect()
+}
+
+fn format_mean(measure: Measure, spreads: &[Spread], decimals: usize) -> String {
+    let summary = measure.summarise(&spreads.iter().collect::<Vec<_>>());
+    let figures = summary.and_then(|summary| summary.figures);
+    format_or_never(figures.map(|figures| format!("{:.decimals$}", figures.mean)))
+}
+
+fn format_theory(measure: Measure, conditions: &Conditions, decimals: usize) -> String {
+    prediction(measure, conditions).map_or_else(|| "–".into(), |theory| format!("{:.decimals$}", theory.value))
 }

@@ -6,7 +6,7 @@ mod determinism;
 /// Parsing and validation of scenarios and actions.
 mod scenarios;
 /// Reach, latency and cost of dissemination.
-mod spread;
+mod experiments;
 /// Rate limits, and delivery of deferred messages.
 mod limiter;
 /// Network partitions and recovery from them.

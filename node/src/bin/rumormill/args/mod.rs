@@ -16,6 +16,7 @@ mod sync;
 mod service;
 #[cfg(feature = "program")]
 pub(crate) mod sim;
+pub(crate) mod spread;
 mod leaf;
 mod target;
 mod token;

@@ -1,9 +1,8 @@
 //! Argument definitions for `rumormill sim`.
 
+use super::spread::SpreadArgs;
 use super::{duration, parse};
 use clap::{Args, Subcommand};
-use rumormill_core::{Mode, Strategy};
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -16,7 +15,10 @@ pub(crate) struct SimArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Sim {
     /// Measure how a single write spreads through an idle cluster
-    #[command(after_help = "Examples:\n  rumormill sim spread --nodes 1000 --strategy tree --latency 50ms")]
+    #[command(after_help = "Each LIST is one value. Up to two can be several, separated by commas.\n\nExamples:\n  \
+        rumormill sim spread --nodes 1000 --strategy tree --latency 50ms\n  \
+        rumormill sim spread --strategy random --nodes 10,100 --mode push,pull --runs 20 --measure rounds\n  \
+        rumormill sim spread --loss 0,10%,20% --strategy hybrid,plumtree --warm-up 3 --runs 10 --csv")]
     Spread(SpreadArgs),
     /// Run a scenario with all checkers, for one or more seeds
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
@@ -26,60 +28,6 @@ pub(crate) enum Sim {
         after_help = "Examples:\n  rumormill sim swarm --for 10m\n  rumormill sim swarm --seeds 0..1000"
     )]
     Swarm(SwarmArgs),
-}
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct SpreadArgs {
-    /// Number of nodes
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(rumormill_sim::scenario::NODES_MAX)))]
-    pub(crate) nodes: u32,
-    /// Dissemination strategy: random, tree, hybrid or plumtree
-    #[arg(long, default_value_t = Strategy::default())]
-    pub(crate) strategy: Strategy,
-    /// Direction of an exchange with the random strategy: push, pull or push-pull
-    #[arg(id = "mode", long = "mode", value_name = "MODE", default_value_t = Mode::default())]
-    pub(crate) exchange_mode: Mode,
-    /// Number of members contacted per round
-    #[arg(long, default_value_t = 1)]
-    pub(crate) fanout: u32,
-    /// Number of children per node in the broadcast tree
-    #[arg(long, default_value_t = 2)]
-    pub(crate) arity: u32,
-    /// Fraction of messages that are lost, from 0 to 1
-    #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
-    pub(crate) loss: f64,
-    /// One-way message latency
-    #[arg(long = "latency", visible_alias = "latency-ms", value_name = "TIME", default_value = "10ms", value_parser = duration::milliseconds)]
-    pub(crate) latency_ms: u64,
-    /// Number of nodes in each zone except the last; 40,20 creates three zones
-    #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
-    pub(crate) zone_sizes: Vec<u32>,
-    /// One-way latency between zones
-    #[arg(
-        long = "zone-latency",
-        visible_alias = "zone-latency-ms",
-        value_name = "TIME",
-        default_value = "80ms",
-        requires = "zones"
-    )]
-    #[arg(value_parser = duration::milliseconds)]
-    pub(crate) zone_latency_ms: u64,
-    /// Range from which the latency of each pair of nodes is drawn, such as 10ms..150ms
-    #[arg(id = "distances_ms", long = "distances", visible_alias = "distances-ms")]
-    #[arg(value_name = "TIME..TIME", value_parser = parse_duration_range)]
-    pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
-    /// Interval between gossip rounds
-    #[arg(long = "interval", visible_alias = "interval-ms", value_name = "TIME", default_value = "1s", value_parser = duration::milliseconds)]
-    pub(crate) interval_ms: u64,
-    /// Seed of the first run; later runs use the following seeds
-    #[arg(long, default_value_t = 1)]
-    pub(crate) seed: u64,
-    /// Number of runs
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) runs: u32,
-    /// Print one line of JSON per run
-    #[arg(long)]
-    pub(crate) json: bool,
 }
 
 #[derive(Debug, Args)]
@@ -149,18 +97,6 @@ fn parse_minutes(text: &str) -> Result<f64, &'static str> {
     } else {
         Err("must be greater than 0 and at most 100000 minutes")
     }
-}
-
-fn parse_fraction(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(fraction) if (0.0..=1.0).contains(&fraction) => Ok(fraction),
-        _ => Err("must be a number from 0 to 1".to_owned()),
-    }
-}
-
-fn parse_duration_range(text: &str) -> Result<RangeInclusive<u64>, &'static str> {
-    let (min, max) = text.split_once("..").ok_or("must be two durations, like 10ms..150ms")?;
-    Ok(duration::milliseconds(min)?..=duration::milliseconds(max)?)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod file;
 mod play;
 mod spread;
+mod spread_table;
 mod trace;
 
 use crate::args::sim::{SeedRange, Sim, SimRunArgs, SwarmArgs};
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 
 pub(crate) fn run(command: Sim) -> anyhow::Result<()> {
     match command {
-        Sim::Spread(args) => spread::run(args),
+        Sim::Spread(args) => spread::run(&args),
         Sim::Run(args) => run_scenario(&args),
         Sim::Swarm(args) => run_swarm(&args),
     }
