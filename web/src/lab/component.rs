@@ -168,6 +168,7 @@ impl Lab {
             Action::NewRun
             | Action::StartOver
             | Action::NewSeed(_)
+            | Action::Open(_)
             | Action::Preset(_)
             | Action::TakeOver(_)
             | Action::OpenLink(Ok(_)) => self.driver.pace.restart(),

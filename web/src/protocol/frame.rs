@@ -102,6 +102,9 @@ pub struct Frame {
     pub samples: Vec<Sample>,
     /// The operations applied to the cluster since the previous frame, with their times.
     pub applied_operations: Vec<TimedOperation>,
+    /// All operations of the current history, including future ones. Present only if the user has changed them, or has
+    /// switched to another history, since the previous frame.
+    pub script: Option<Vec<TimedOperation>>,
     /// The error message, if an operation that the user requested was rejected.
     pub rejection: Option<String>,
     /// The furthest simulated time that playback has reached in the current history.

@@ -43,8 +43,8 @@ pub enum Action {
     StartOver,
     /// Starts a new simulation with another random seed.
     NewSeed(u32),
-    /// Starts a simulation with this random seed. The user picks it in the statistics panel, which compares
-    /// the results for many seeds.
+    /// Repeats the current run, including the user's operations, with this random seed. The user picks it in the
+    /// statistics panel, which compares the results for many seeds.
     Open(u64),
     /// Starts an alternative history of the simulation at the current time. The existing history is kept.
     Fork,

@@ -8,6 +8,7 @@ use crate::protocol::{Command, Operation, SimCommand, TimedOperation};
 use crate::setup::Setup;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Source;
+use rumormill_core::sort::sort_by;
 
 impl Simulation {
     /// Returns the scripted operations, adjusted for a cluster of `nodes` nodes.
@@ -124,6 +125,11 @@ impl Simulation {
 
     /// Starts a new, paused simulation with the values in the settings panel.
     pub(crate) fn start(&mut self) -> Vec<Command> {
+        self.start_with(None)
+    }
+
+    /// Like [`Self::start`], but plays `script`, if there is one, instead of the operations of the preset or link.
+    pub(super) fn start_with(&mut self, script: Option<Vec<TimedOperation>>) -> Vec<Command> {
         let scenario = match self.settings.setup.scenario() {
             Ok(scenario) => scenario,
             Err(errors) => {
@@ -137,12 +143,13 @@ impl Simulation {
             presets::find(self.origin.preset).and_then(|preset| preset.view_kind).unwrap_or_default();
         let source = Source::Simulation(Box::new(scenario.clone()));
         self.viewer.open(self.viewer.run + 1, source, view_kind);
-        let script = self.script_for(scenario.nodes);
+        self.script = script.unwrap_or_else(|| self.script_for(scenario.nodes));
+        sort_by(&mut self.script, |a, b| a.at_us.cmp(&b.at_us));
         self.settings.history.start_run(&self.settings.setup);
         let start = SimCommand::Start {
             run: self.viewer.run,
             scenario: Box::new(scenario),
-            script,
+            script: self.script(),
             is_seekable: true,
         };
         self.start_or_hold(start.into())

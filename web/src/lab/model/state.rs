@@ -44,6 +44,8 @@ pub struct Simulation {
     /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
     pub form: Form,
+    /// See [`Self::script`].
+    pub(super) script: Vec<TimedOperation>,
     /// The command that starts a large cluster, until the user has confirmed it.
     pub(super) held_start: Option<Command>,
 }
@@ -157,16 +159,26 @@ impl Simulation {
         if frame.run != self.viewer.run {
             return false;
         }
-        // Overwrite the settings panel only after a seek or while replaying the past. At other times, the panel
-        // may contain an edit that the worker has not applied yet.
+        // Overwrite the settings panel only after a seek, a scripted operation, or while replaying the past. At other
+        // times, the panel may contain an edit that the worker has not applied yet.
         let was_in_past = self.viewer.latest.now_us < self.viewer.latest.end_us;
         let has_jumped =
             frame.branch_update.is_some() || frame.restored_us.is_some() || self.viewer.playback.seeking_link;
+        let has_played_script = frame.script.is_none() && !frame.applied_operations.is_empty();
+        if let Some(script) = frame.script.take() {
+            self.script = script;
+        }
         let needs_render = self.viewer.apply_frame(frame);
-        if was_in_past || has_jumped {
+        if was_in_past || has_jumped || has_played_script {
             self.sync_settings();
         }
         needs_render
+    }
+
+    /// Returns all operations of the current branch in time order: those of the preset and those of the user, including future
+    /// ones. Replaying them from `settings.initial` repeats the run.
+    pub fn script(&self) -> Vec<TimedOperation> {
+        self.script.clone()
     }
 
     /// Returns the parameters for repeating the current simulation with many random seeds, unless the cluster is large.
@@ -178,10 +190,11 @@ impl Simulation {
         Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
     }
 
+    /// Repeats the current run, with the user's operations, under another seed.
     fn open(&mut self, seed: u64) -> Vec<Command> {
-        self.settings.setup = self.settings.setup.clone().with(Field::Seed, seed.to_string());
+        self.settings.setup = self.settings.initial.clone().with(Field::Seed, seed.to_string());
         self.settings.changed = true;
-        self.start()
+        self.start_with(Some(self.script()))
     }
 
     /// Returns `true` if the node count or random seed in the settings panel differs from that of the running

@@ -700,3 +700,43 @@ fn simulation_restarts_after_worker_failure() {
         [Command::Simulation(SimCommand::Start { run: 2, .. })]
     ));
 }
+
+#[test]
+fn script_has_all_operations_of_the_current_branch() {
+    let mut pair = Pair::new();
+    pair.dispatch(Action::Preset("flapping".into()));
+    let preset = pair.sim.script();
+    assert_eq!(preset.len(), 6);
+    assert!(preset.is_sorted_by_key(|timed| timed.at_us));
+    let with_crash = |at_us, node| {
+        let mut script = preset.clone();
+        script.insert(0, TimedOperation::new(at_us, Operation::Crash(node)));
+        script
+    };
+    pair.play(1);
+    pair.dispatch(Action::Do(Operation::Crash(1)));
+    assert_eq!(pair.sim.script(), with_crash(1_000_000, 1));
+    pair.dispatch(ViewAction::Seek(500_000));
+    assert_eq!(pair.sim.script(), with_crash(1_000_000, 1));
+    pair.dispatch(Action::Do(Operation::Crash(2)));
+    assert_eq!(pair.sim.script(), with_crash(500_000, 2));
+    pair.dispatch(Action::Branch(0));
+    assert_eq!(pair.sim.script(), with_crash(1_000_000, 1));
+}
+
+#[test]
+fn another_seed_repeats_the_run_with_the_actions_of_the_user() {
+    let mut pair = Pair::new();
+    pair.play(1);
+    pair.dispatch(Action::CutHalves);
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    let script = pair.sim.script();
+    pair.dispatch(Action::Open(7));
+    assert_eq!(pair.sim.script(), script);
+    assert_eq!(pair.sim.settings.initial, presets::all()[0].setup.clone().with(Field::Seed, "7"));
+    pair.play(2);
+    assert_eq!(pair.sim.viewer.latest.partition_sides, 2);
+    assert_eq!(pair.sim.settings.setup.strategy, Strategy::Random);
+    pair.dispatch(Action::StartOver);
+    assert_eq!(pair.sim.script(), presets::all()[0].script);
+}

@@ -58,6 +58,7 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
         spread: spread(run, cut.len() as u32),
         samples,
         applied_operations: done,
+        script: pending.script.then(|| timeline.log()),
         rejection: pending.rejection,
         end_us: timeline.end_us(),
         restored_us: pending.restored_us,

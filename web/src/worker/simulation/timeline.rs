@@ -89,6 +89,8 @@ pub(super) struct PendingUpdates {
     pub(super) branches: bool,
     /// Whether playback switched to another history, so that the UI must replace its chart data.
     pub(super) series: bool,
+    /// Whether the operations of the history that is being played have changed.
+    pub(super) script: bool,
 }
 
 /// Returns how many bytes snapshots may use on a device with `memory_bytes` of memory.
@@ -305,6 +307,7 @@ impl Timeline {
         self.lines[self.current]
             .log
             .insert(at, Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
+        self.pending.script = true;
         self.note_done(operation, before);
     }
 
@@ -346,6 +349,7 @@ impl Timeline {
         self.current = branch;
         self.pending.branches = true;
         self.pending.series = true;
+        self.pending.script = true;
         let to_us = self.run.now_us().min(self.current_branch().end.us);
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             self.restore(at);
@@ -447,6 +451,7 @@ impl Timeline {
         self.lines.push(line);
         self.pending.branches = true;
         self.pending.series = true;
+        self.pending.script = true;
         self.pending.samples = Vec::new();
         self.pending.applied_operations = Vec::new();
     }
