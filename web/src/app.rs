@@ -295,7 +295,7 @@ impl App {
         self.route = route;
     }
 
-    /// Renders the top bar's tabs, which are the same everywhere.
+    /// Renders the top bar's tabs. The shop has one only while it is visible.
     fn tabs(&self) -> Html {
         let tab = |name: &'static str, title: &'static str, href: String, is_current: bool| {
             html! { <a class="place" {href} aria-current={is_current.then_some("page")} data-testid={format!("place-{name}")}>{ title }</a> }
@@ -304,12 +304,12 @@ impl App {
             tab(route.section.as_str(), route.section.name(), route.to_string(), is_current)
         };
         let is_demo = self.is_visible(Section::Live) && Link::parse(&self.route.query).is_simulated();
-        let is_simulating = self.is_visible(Section::Compare) || self.is_visible(Section::Lab);
         html! {
             <nav class="places" aria-label="Sections">
                 { section_tab(Route::to(Section::Learn, ""), self.is_visible(Section::Learn)) }
-                { section_tab(self.last(Section::Lab), is_simulating) }
-                { tab("demo", "Shop", demo_address(), is_demo) }
+                { section_tab(self.last(Section::Lab), self.is_visible(Section::Lab)) }
+                { section_tab(self.last(Section::Experiments), self.is_visible(Section::Experiments)) }
+                if is_demo { { tab("demo", "Shop", demo_address(), true) } }
                 { section_tab(Route::to(Section::Live, ""), self.is_visible(Section::Live) && !is_demo) }
             </nav>
         }
@@ -331,7 +331,7 @@ impl App {
         };
         html! {
             <>
-                { link("Compare strategies", self.last(Section::Compare).to_string(), "more-compare") }
+                { link("Shop demo", demo_address(), "more-demo") }
                 { link("Open a recording", self.last(Section::Replay).to_string(), "to-replay") }
                 <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
                     onclick={ctx.link().callback(|()| Msg::NextTheme)} />

@@ -3,7 +3,7 @@
 
 use rumormill_web::bridge::{self, RECORDING, SectionProps, View};
 use rumormill_web::browser::{device, modules::Module, scope, time::now_ms};
-use rumormill_web::compare::Compare;
+use rumormill_web::experiments::Experiments;
 use rumormill_web::handoff::{LabInput, NumberedInput};
 use rumormill_web::lab::Lab;
 use rumormill_web::learn::Article;
@@ -37,13 +37,13 @@ fn sections(view: &View) -> Html {
         let input = view.lab_input.as_ref().and_then(NumberedInput::decode);
         html! { <Lab key={view.reset_count} {active} {is_dark} {query} {on_query} {input} /> }
     });
-    let compare = view.section(Section::Compare, |SectionProps { active, query, on_query, .. }| {
+    let experiments = view.section(Section::Experiments, |SectionProps { active, query, on_query, .. }| {
         let on_play = Callback::from(|cluster| LabInput::Cluster(cluster).open());
-        html! { <Compare {active} {query} {on_query} {on_play} /> }
+        html! { <Experiments {active} {query} {on_query} {on_play} /> }
     });
     let replay = view.section(Section::Replay, |SectionProps { active, is_dark, query, on_query }| {
         let on_run = Callback::from(|run: AttrValue| LabInput::Run(run.to_string()).open());
         html! { <Replay key={view.reset_count} {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }
     });
-    [start, learn, lab, compare, replay].into_iter().flatten().collect()
+    [start, learn, lab, experiments, replay].into_iter().flatten().collect()
 }

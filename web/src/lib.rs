@@ -31,7 +31,7 @@ pub mod worker;
 pub mod ui;
 pub mod viewer;
 
-pub mod compare;
+pub mod experiments;
 pub mod lab;
 pub mod learn;
 pub mod replay;

@@ -26,21 +26,21 @@ pub enum Section {
     Learn,
     /// The section that simulates a cluster in the browser.
     Lab,
-    /// The section that compares gossip strategies on one simulated cluster.
-    Compare,
+    /// The section that charts many simulated runs against a setting.
+    Experiments,
     Replay,
 }
 
 impl Section {
     /// All sections, in display order.
-    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Learn, Self::Lab, Self::Compare, Self::Replay];
+    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Learn, Self::Lab, Self::Experiments, Self::Replay];
 
     /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Learn => "learn",
             Self::Lab => "lab",
-            Self::Compare => "compare",
+            Self::Experiments => "experiments",
             Self::Live => "live",
             Self::Replay => "replay",
             Self::Start => "start",
@@ -51,7 +51,7 @@ impl Section {
         match self {
             Self::Learn => "Learn",
             Self::Lab => "Simulator",
-            Self::Compare => "Compare",
+            Self::Experiments => "Experiments",
             Self::Live => "Live",
             Self::Replay => "Replay",
             Self::Start => "Start",
@@ -81,10 +81,14 @@ impl Route {
         Some(Self::to(section, query))
     }
 
-    /// Translates the links of 0.6.0 to the cards and to the steps of its lesson.
+    /// Translates the links of 0.6.0 to the cards and to the steps of its lesson, and those of 0.7.0 to Compare.
     fn parse_released(name: &str, query: &str) -> Option<Self> {
         if name == "cards" {
             return Some(Self::to(Section::Learn, query));
+        }
+        if name == "compare" {
+            let query = if value(query, "setup").is_some() { query } else { "question=strategy" };
+            return Some(Self::to(Section::Experiments, query));
         }
         if name != "lab" || value(query, "run").is_some() {
             return None;
@@ -146,7 +150,7 @@ mod tests {
         for hash in ["#/lab", "/lab", "#/lab?"] {
             assert_eq!(Route::parse(hash), Some(Route::to(Section::Lab, "")), "{hash}");
         }
-        assert_eq!(Route::parse("#/compare?later=1"), Some(Route::to(Section::Compare, "later=1")));
+        assert_eq!(Route::parse("#/replay?later=1"), Some(Route::to(Section::Replay, "later=1")));
     }
 
     #[test]

@@ -2,9 +2,11 @@
 //! values produce an error that states the allowed range, and unusual ones produce a note.
 
 use crate::format::group;
-use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INTERVAL_MAX, INTERVAL_MIN};
+use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, FirstRound, INTERVAL_MAX, INTERVAL_MIN};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Duration, LimiterConfig, Mode, NodeId, Strategy, Tuning};
+use rumormill_sim::experiment::{fixed_window, token_bucket};
+use rumormill_sim::latency::Variation;
 use rumormill_sim::{Latency, Network, Scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -36,6 +38,12 @@ pub enum Field {
     Loss,
     Latency,
     Seed,
+    /// See [`Scenario::interest`]. This and the following fields can be empty.
+    Interest,
+    /// The variation of the gossip interval. Without any, all nodes start their rounds at the same time.
+    RoundJitter,
+    /// The probe timeout. By default it follows the interval and the latency.
+    Probe,
 }
 
 /// The labels and valid range of a numeric field in the settings form.
@@ -54,6 +62,10 @@ pub struct Spec {
 }
 
 impl Field {
+    pub fn is_optional(self) -> bool {
+        matches!(self, Self::Interest | Self::RoundJitter | Self::Probe)
+    }
+
     pub fn spec(self, limiter: LimiterKind) -> Spec {
         let is_window = limiter == LimiterKind::Window;
         let most = u32::MAX.into();
@@ -66,9 +78,12 @@ impl Field {
             Self::Tokens => ("tokens", "Bucket size", "", "tokens", 1, 0..=most),
             Self::Refill if is_window => ("refill", "Window length", "s", "seconds", 1_000, 1..=86_400_000),
             Self::Refill => ("refill", "Refill", "/ s", "tokens per second", 1, 0..=most),
-            Self::Loss => ("loss", "Packet loss", "%", "%", 10_000, 0..=1_000_000),
+            Self::Loss => ("loss", "Message loss", "%", "%", 10_000, 0..=1_000_000),
             Self::Latency => ("latency", "Latency", "ms", "ms", 1_000, 10..=30_000_000),
             Self::Seed => ("seed", "Seed", "", "", 1, 0..=u64::MAX),
+            Self::Interest => ("interest", "Lose interest after", "", "contacts", 1, 0..=100),
+            Self::RoundJitter => ("round-jitter", "Round jitter", "%", "%", 1, 0..=100),
+            Self::Probe => ("probe", "Probe timeout", "ms", "ms", 1, 10..=3_600_000),
         };
         Spec { id, label, unit, noun, scale, values }
     }
@@ -91,16 +106,6 @@ pub enum LimiterKind {
     /// A fixed window whose tokens are reset periodically.
     Window,
     Unlimited,
-}
-
-/// The latency distribution.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Variation {
-    Fixed,
-    /// Latency is uniformly distributed within ±50% of the configured value.
-    Even,
-    /// Latency has a long tail: 1% of messages take more than four times the median.
-    LongTail,
 }
 
 /// The values of the form in which the user configures the simulated cluster.
@@ -146,6 +151,36 @@ impl Default for Setup {
 pub type Errors = Map<Field, String>;
 
 impl Setup {
+    /// Returns the form values that give `scenario`, apart from its actions, or `None` if there are none.
+    pub fn of(scenario: &Scenario) -> Option<Self> {
+        let Scenario { nodes, seed, tuning, network, interest, .. } = *scenario;
+        let mut setup = Self::default().with(Field::Nodes, nodes.to_string()).with(Field::Seed, seed.to_string());
+        setup = setup.with_value(Field::Probe, tuning.probe_us.as_millis());
+        setup = setup.with_value(Field::RoundJitter, tuning.jitter_percent.into());
+        if interest > 0 {
+            setup = setup.with_value(Field::Interest, interest.into());
+        }
+        setup.with_settings(tuning, network)
+    }
+
+    /// Returns `true` if the nodes push at random, so that they can lose interest.
+    pub fn can_lose_interest(&self) -> bool {
+        self.strategy == Strategy::Random && self.mode == Mode::Push
+    }
+
+    /// Returns the optional fields that the form shows: those that apply, and those that a link has set.
+    pub fn optional_fields(&self) -> Vec<Field> {
+        let is_shown = |field: &Field| match field {
+            Field::Interest => self.can_lose_interest(),
+            field => self.typed.contains_key(field),
+        };
+        [Field::Interest, Field::RoundJitter, Field::Probe].into_iter().filter(is_shown).collect()
+    }
+
+    fn is_empty(&self, field: Field) -> bool {
+        self.text(field).trim().is_empty()
+    }
+
     pub fn text(&self, field: Field) -> &str {
         self.typed.get(&field).map_or("", String::as_str)
     }
@@ -233,27 +268,28 @@ impl Setup {
                 .map(|field| value(field) as u32);
         let [interval, latency_us, seed] = [Field::Interval, Field::Latency, Field::Seed].map(&mut value);
         let refill = if self.limiter == LimiterKind::Unlimited { 0 } else { value(Field::Refill) };
+        let interest = if self.can_lose_interest() { value(Field::Interest) as u32 } else { 0 };
+        let [jitter, probe_ms] = [Field::RoundJitter, Field::Probe].map(|field| (!self.is_empty(field)).then(|| value(field)));
         if !errors.is_empty() {
             return Err(errors);
         }
         let interval_us = Duration::from_millis(interval);
         let defaults = Tuning::default();
+        // Probe once per gossip round. On a slow network, probe less often, so that a response has ample time to arrive.
+        let usual_probe_us = interval_us.max(Duration::from_micros(latency_us.saturating_mul(8)));
         let tuning = Tuning {
             strategy: self.strategy,
             mode: self.mode,
             fanout,
             arity,
             interval_us,
-            // Probe once per gossip round. On a slow network, probe less often, so that a response has ample
-            // time to arrive.
-            probe_us: interval_us
-                .max(Duration::from_micros(latency_us.saturating_mul(8)))
-                .clamp(INTERVAL_MIN, INTERVAL_MAX),
+            jitter_percent: jitter.map_or(defaults.jitter_percent, |percent| percent as u8),
+            probe_us: probe_ms.map_or(usual_probe_us.clamp(INTERVAL_MIN, INTERVAL_MAX), Duration::from_millis),
             link_idle_us: (interval_us * 10).max(defaults.link_idle_us),
             limiter: limiter(self.limiter, tokens, refill),
             ..defaults
         };
-        let latency = latency(self.variation, latency_us);
+        let latency = self.variation.around(Duration::from_micros(latency_us));
         let network = Network { latency, loss_ppm, ..Network::default() };
         let name = "lab".to_owned();
         let names = self.names.clone();
@@ -262,7 +298,11 @@ impl Setup {
             .with_seed(seed)
             .with_names(names)
             .with_tuning(tuning)
+            .with_interest(interest)
             .with_network(network);
+        if jitter == Some(0) {
+            scenario.first_round = FirstRound::After(interval_us);
+        }
         if !scenario.has_all_names() {
             scenario.names.clear();
         }
@@ -276,6 +316,9 @@ impl Setup {
 
     /// Returns a note for the user if the value in `field` is valid but unusual, such as a fanout of 0.
     pub fn note(&self, field: Field) -> Option<&'static str> {
+        if field == Field::Interest {
+            return Some("The number of contacts that deliver nothing new (k). If it is empty, nodes never lose interest.");
+        }
         let value = self.number(field)?;
         match field {
             Field::Nodes if value == 1.0 => Some("A single node has no peers to gossip with."),
@@ -289,7 +332,8 @@ impl Setup {
                 "All messages except handshakes are lost. Writes do not propagate, and members mark \
                  each other down.",
             ),
-            Field::Loss if value > 0.0 => Some("Applies to all messages except handshakes."),
+            Field::Loss if value > 0.0 => Some("Drops whole messages, except handshakes. TCP would resend them, and so turn loss into delay."),
+            Field::RoundJitter if value == 0.0 => Some("All nodes start their rounds at the same time, as the theory assumes."),
             Field::Tokens if value == 0.0 => Some("Without tokens, nodes send only handshakes."),
             _ => None,
         }
@@ -297,17 +341,14 @@ impl Setup {
 
     /// Parses a field and converts it to its stored unit, or returns an error that states the allowed range.
     pub fn value(&self, field: Field) -> Result<u64, String> {
-        self.value_up_to(field, u64::MAX)
-    }
-
-    /// Like [`Self::value`], but also rejects a stored value above `limit`.
-    pub fn value_up_to(&self, field: Field, limit: u64) -> Result<u64, String> {
+        if field.is_optional() && self.is_empty(field) {
+            return Ok(0);
+        }
         let Spec { noun, scale, values, .. } = field.spec(self.limiter);
-        let values = *values.start()..=limit.min(*values.end());
         let text = self.text(field).trim();
         let ends = [*values.start(), *values.end()];
         let (value, [low, high]) = if scale == 1 {
-            (text.parse().ok().map(|value| values.contains(&value).then_some(value)), ends.map(group))
+            (whole_number(text).map(|value| values.contains(&value).then_some(value)), ends.map(group))
         } else {
             let scale = f64::from(scale);
             let [low, high] = ends.map(|end| end as f64 / scale);
@@ -331,28 +372,10 @@ impl Setup {
 }
 
 fn limiter(kind: LimiterKind, tokens: u32, refill: u64) -> LimiterConfig {
-    // Reserve an eighth of the tokens for anti-entropy repair, as the engine's default configuration does.
-    let reserve = tokens / 8;
     match kind {
         LimiterKind::Unlimited => LimiterConfig::Unlimited,
-        LimiterKind::Bucket => {
-            LimiterConfig::Bucket { capacity: tokens, refill_per_s: refill as u32, reserve }
-        }
-        LimiterKind::Window => {
-            LimiterConfig::Window { tokens, period_us: Duration::from_millis(refill), reserve }
-        }
-    }
-}
-
-fn latency(variation: Variation, median_us: u64) -> Latency {
-    let us = Duration::from_micros;
-    match variation {
-        Variation::Fixed => Latency::Fixed(us(median_us)),
-        Variation::Even => Latency::Uniform { min_us: us(median_us / 2), max_us: us(median_us * 3 / 2) },
-        Variation::LongTail => {
-            let p99_us = (median_us.saturating_mul(4)).min(rumormill_sim::latency::LATENCY_MAX.as_micros());
-            Latency::LongTail { median_us: us(median_us), p99_us: us(p99_us) }
-        }
+        LimiterKind::Bucket => token_bucket(tokens, refill as u32),
+        LimiterKind::Window => fixed_window(tokens, Duration::from_millis(refill)),
     }
 }
 
@@ -374,22 +397,10 @@ impl LimiterKind {
     }
 }
 
-impl Variation {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Fixed => "fixed",
-            Self::Even => "even",
-            Self::LongTail => "long-tail",
-        }
-    }
-
-    pub fn parse(word: &str) -> Self {
-        match word {
-            "fixed" => Self::Fixed,
-            "long-tail" => Self::LongTail,
-            _ => Self::Even,
-        }
-    }
+/// Parses a whole number, also with the separators that the dashboard writes: `1,000`.
+fn whole_number(text: &str) -> Option<u64> {
+    let number = text.replace(',', "").parse().ok()?;
+    (!text.contains(',') || group(number) == text).then_some(number)
 }
 
 /// Parses a number with a decimal point or comma. Ambiguous input such as `1,000` is rejected.
@@ -423,6 +434,8 @@ mod tests {
             check(Field::Nodes, text, Err("1 to 10,000 nodes"));
         }
         check(Field::Nodes, " 7 ", Ok(()));
+        check(Field::Nodes, "1,000", Ok(()));
+        check(Field::Nodes, "1,5", Err("not a valid number"));
         check(Field::Fanout, "0", Ok(()));
         check(Field::Fanout, "65", Err("0 to 64"));
         check(Field::Arity, "0", Ok(()));
@@ -453,7 +466,7 @@ mod tests {
                     assert_eq!(scenario.check(), Ok(()), "{setup:?}");
                 }
                 assert_eq!(LimiterKind::parse(limiter.as_str()), limiter);
-                assert_eq!(Variation::parse(variation.as_str()), variation);
+                assert_eq!(Variation::named(variation.as_str()), Some(variation));
             }
         }
     }

@@ -2,10 +2,10 @@
 //! between browsers in the last digit, so use them only for drawing, never for simulation.
 
 #[cfg(target_arch = "wasm32")]
-pub use js_sys::Math::{cos, pow, sin};
+pub use js_sys::Math::{cos, log as ln, pow, sin};
 
 #[cfg(not(target_arch = "wasm32"))]
-pub use native::{cos, pow, sin};
+pub use native::{cos, ln, pow, sin};
 
 /// Native implementations for tests.
 #[cfg(not(target_arch = "wasm32"))]
@@ -16,6 +16,10 @@ mod native {
 
     pub fn sin(angle: f64) -> f64 {
         angle.sin()
+    }
+
+    pub fn ln(number: f64) -> f64 {
+        number.ln()
     }
 
     pub fn pow(base: f64, exponent: f64) -> f64 {

@@ -148,7 +148,7 @@ fn ending() -> Html {
                 <a class="button button-primary" href={Route::to(Section::Lab, "").to_string()} data-testid="learn-simulator">
                     { "Open the simulator" }
                 </a>
-                <a href={Route::to(Section::Compare, "").to_string()}>{ "Compare strategies" }</a>
+                <a href={Route::to(Section::Experiments, "question=strategy").to_string()}>{ "Compare strategies" }</a>
             </p>
             <h3>{ "Sources" }</h3>
             <ul class="learn-sources">{ for SOURCES.into_iter().map(source) }</ul>

@@ -4,8 +4,10 @@
 use crate::protocol::frame::{Frame, Row};
 use crate::protocol::operation::Operation;
 use crate::protocol::operation::TimedOperation;
+use crate::protocol::point::Point;
 use crate::protocol::recording_summary::RecordingSummary;
 use rumormill_sim::Scenario;
+use rumormill_sim::experiment::Spread;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::ops::Range;
 
@@ -132,6 +134,8 @@ pub enum SimCommand {
         /// Whether to return the trace in addition to its hash.
         with_lines: bool,
     },
+    /// Simulates a whole run, and measures its write. The current simulation is not affected.
+    Measure { point: Box<Point>, seed: u64 },
 }
 
 impl From<PlaybackCommand> for Command {
@@ -226,6 +230,8 @@ pub enum Report {
     Record(Box<Record>),
     /// The response to [`SimCommand::Rerun`].
     Replayed(Result<Replayed, String>),
+    /// The response to [`SimCommand::Measure`].
+    Measured(Box<Spread>),
 }
 
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
@@ -248,7 +254,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 
 /// Serialises a scenario without its actions. Actions contain JSON values, which postcard does not support,
 /// and the code to decode them would make the worker's binary considerably larger.
-mod bare {
+pub(super) mod bare {
     use rumormill_sim::Scenario;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -259,6 +265,7 @@ mod bare {
             nodes,
             names,
             tuning,
+            interest,
             first_round,
             limits,
             ahead,
@@ -267,7 +274,7 @@ mod bare {
             until_us,
             ..
         } = scenario;
-        ((name, seed, nodes, names, tuning, limits, ahead), (first_round, network, start, until_us))
+        ((name, seed, nodes, names, tuning, limits, ahead), (interest, first_round, network, start, until_us))
             .serialize(to)
     }
 
@@ -279,6 +286,7 @@ mod bare {
             nodes,
             names,
             tuning,
+            interest,
             first_round,
             limits,
             ahead,
@@ -289,7 +297,7 @@ mod bare {
         } = &mut *scenario;
         (
             (*name, *seed, *nodes, *names, *tuning, *limits, *ahead),
-            (*first_round, *network, *start, *until_us),
+            (*interest, *first_round, *network, *start, *until_us),
         ) = Deserialize::deserialize(from)?;
         Ok(scenario)
     }

@@ -9,7 +9,9 @@ pub mod event_text;
 pub mod recording_summary;
 pub mod series;
 mod command;
+mod point;
 
 pub use command::*;
 pub use frame::*;
 pub use operation::{Operation, TimedOperation};
+pub use point::Point;

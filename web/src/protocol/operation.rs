@@ -116,6 +116,8 @@ pub enum Operation {
         node: u32,
         value: String,
     },
+    /// Stops a node together with its machine, which then is silent.
+    Halt(u32),
 }
 
 /// An operation and its time. Shared Lab URLs encode the fields in this order.
@@ -162,6 +164,7 @@ pub(crate) fn to_acts(operation: &Operation, groups: &[u8]) -> Vec<Act> {
         Operation::Increment { node, key, by } => Act::Increment { node: *node, key: key.clone(), by: *by },
         Operation::Delete { node, key } => Act::Delete { node: *node, key: key.clone() },
         Operation::Crash(node) => Act::Crash { node: *node },
+        Operation::Halt(node) => Act::Halt { node: *node },
         Operation::Restart(node) => Act::Restart { node: *node, data: false, moved: false },
         Operation::RestartWithData(node) => Act::Restart { node: *node, data: true, moved: false },
         Operation::Leave(node) => Act::Leave { node: *node },
@@ -203,6 +206,7 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
         Operation::Delete { node, .. } => of("delete", *node),
         Operation::Crash(node) => of("crash", *node),
         Operation::Restart(node) | Operation::RestartWithData(node) => of("restart", *node),
+        Operation::Halt(node) => of("halt", *node),
         Operation::Leave(node) => of("leave", *node),
         Operation::Pause(node) => of("pause", *node),
         Operation::Resume(node) => of("resume", *node),
@@ -232,7 +236,7 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
 /// Returns `true` if the operation injects a fault.
 pub fn is_fault(operation: &Operation) -> bool {
     match operation {
-        Operation::Crash(_) | Operation::Leave(_) | Operation::Pause(_) | Operation::Drop(_) => true,
+        Operation::Crash(_) | Operation::Halt(_) | Operation::Leave(_) | Operation::Pause(_) | Operation::Drop(_) => true,
         Operation::Cut(_) | Operation::CutOneWay { .. } | Operation::Skew { .. } | Operation::Nat(_) => true,
         Operation::DelayLink { latency_us, .. } => latency_us.is_some(),
         Operation::Slow { delay_us, .. } => *delay_us > 0,
@@ -260,6 +264,15 @@ pub(crate) fn partition_sides(groups: &[u8]) -> Vec<Vec<u32>> {
         parts[usize::from(*group)].push(node);
     }
     parts
+}
+
+/// Returns each node's side of the partition after `operation`, or the reason for rejecting the operation.
+pub(crate) fn groups_after(operation: &Operation, groups: &[u8], count: u32) -> Result<Vec<u8>, String> {
+    match operation {
+        Operation::Cut(nodes) => split(groups, count, nodes),
+        Operation::Heal => Ok(Vec::new()),
+        _ => Ok(groups.to_vec()),
+    }
 }
 
 /// Splits each partition group into the nodes that are in `nodes` and those that are not, and returns each

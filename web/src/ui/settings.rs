@@ -27,7 +27,7 @@ impl Form<'_> {
         }
     }
 
-    pub fn gossip_and_limiter(&self) -> Html {
+    pub fn gossip_and_limiter(&self, further_fields: &[Field]) -> Html {
         let Setup { strategy, mode, limiter, .. } = *self.setup;
         let limiters = [("bucket", "token bucket"), ("window", "fixed window"), ("unlimited", "unlimited")];
         let mode = (strategy == Strategy::Random).then(|| html! {
@@ -41,8 +41,9 @@ impl Form<'_> {
                 onchange={self.on.reform(|word: String| Edit::Limiter(LimiterKind::parse(&word)))} />
         };
         let tokens = (limiter != LimiterKind::Unlimited).then(|| self.row(&[Field::Tokens, Field::Refill]));
+        let numbers = html! { <>{ self.row(gossip_fields(self.setup)) }{ for further_fields.iter().map(|field| self.number(*field)) }</> };
         Html::from_iter([
-            fieldset("Gossip", [mode.unwrap_or_default(), self.row(gossip_fields(self.setup))]),
+            fieldset("Gossip", [mode.unwrap_or_default(), numbers]),
             fieldset("Rate limit", [kind, tokens.unwrap_or_default()]),
         ])
     }

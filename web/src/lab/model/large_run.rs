@@ -96,7 +96,7 @@ mod tests {
             assert!(starts(&sim.dispatch(Action::ConfirmStart)));
             assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
             assert_eq!(sim.memory_warning(), None);
-            assert_eq!(sim.plan(), None, "the sweep would start further simulations");
+            assert_eq!(sim.sweep(), Err(crate::lab::model::state::NoSweep::Large), "the sweep would start further simulations");
             assert!(!starts(&sim.dispatch(Action::StartOver)), "each start needs a confirmation");
         }
     }

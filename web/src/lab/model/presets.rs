@@ -1,11 +1,12 @@
 //! Presets: predefined simulations that each demonstrate one concept. Each has cluster settings, a script of
 //! timed operations and a description.
 
+use rumormill_sim::latency::Variation;
 use crate::draw::views::ViewKind;
 use crate::protocol::operation::even_zones;
 use crate::protocol::service::CONFIG_KEY;
 use crate::protocol::{Operation, TimedOperation};
-use crate::setup::{Field, LimiterKind, Setup, Variation};
+use crate::setup::{Field, LimiterKind, Setup};
 use crate::viewer::model::pace::{REAL_TIME, SLOW, SPEED_DEFAULT};
 use rumormill_core::{Mode, Strategy};
 use std::sync::LazyLock;
@@ -106,6 +107,7 @@ fn node_of(operation: &Operation) -> Option<u32> {
         | Operation::Move { node, .. }
         | Operation::RollOut { node, .. }
         | Operation::Crash(node)
+        | Operation::Halt(node)
         | Operation::Restart(node)
         | Operation::RestartWithData(node)
         | Operation::Leave(node)

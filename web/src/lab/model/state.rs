@@ -5,12 +5,13 @@ use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
 use crate::protocol::operation::is_write;
-use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
+use crate::protocol::{Command, Frame, Operation, Point, SimCommand, TimedOperation, WriteLine};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::apply_frame::FrameSink;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Viewer;
-use crate::worker::batch::Plan;
+use rumormill_core::Duration;
+use rumormill_sim::experiment::Write;
 
 /// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
 /// preset's write at 0.5 s.
@@ -31,6 +32,13 @@ pub enum LinkNote {
     Partly(String),
     /// The simulation in the shared URL could not be opened. The string gives the reason.
     Refused(String),
+}
+
+/// The reason why the run on the screen cannot be repeated with other seeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoSweep {
+    Large,
+    NoWrite,
 }
 
 /// The Lab's state: a viewer, and the controls of the simulation that it shows.
@@ -181,13 +189,21 @@ impl Simulation {
         self.script.clone()
     }
 
-    /// Returns the parameters for repeating the current simulation with many random seeds, unless the cluster is large.
-    pub fn plan(&self) -> Option<Plan> {
+    /// Returns the write that the views show: the selected one, or else the latest.
+    pub fn shown_write(&self) -> Option<&WriteLine> {
+        let writes = &self.viewer.latest.writes;
+        writes.iter().find(|write| Some(write.number) == self.viewer.selection.write).or(writes.first())
+    }
+
+    /// Returns the run on the screen and its shown write, for repeating it with other seeds.
+    pub fn sweep(&self) -> Result<Point, NoSweep> {
         if self.is_large() {
-            return None;
+            return Err(NoSweep::Large);
         }
-        let scenario = self.viewer.scenario()?;
-        Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
+        let shown = self.shown_write().ok_or(NoSweep::NoWrite)?;
+        let write = Write { at_us: Duration::from_micros(shown.at_us), node: shown.node, key: shown.key.clone() };
+        let scenario = self.settings.initial.scenario().map_err(|_| NoSweep::NoWrite)?;
+        Ok(Point::Sweep { scenario: Box::new(scenario.with_seed(0)), script: self.script(), write })
     }
 
     /// Repeats the current run, with the user's operations, under another seed.
@@ -197,13 +213,12 @@ impl Simulation {
         self.start_with(Some(self.script()))
     }
 
-    /// Returns `true` if the node count or random seed in the settings panel differs from that of the running
+    /// Returns `true` if the node count, the random seed or the interest in the settings panel differs from that of the running
     /// simulation.
     pub fn wants_new_run(&self) -> bool {
-        let requested = self.settings.setup.scenario().ok();
-        let requested = requested.map(|requested| (requested.nodes, requested.seed));
-        requested
-            .is_some_and(|requested| Some(requested) != self.viewer.scenario().map(|s| (s.nodes, s.seed)))
+        let (Ok(requested), Some(running)) = (self.settings.setup.scenario(), self.viewer.scenario()) else { return false };
+        let has_other_interest = self.settings.setup.can_lose_interest() && requested.interest != running.interest;
+        requested.nodes != running.nodes || requested.seed != running.seed || has_other_interest
     }
 
     /// Returns `true` if the current simulation was opened from a shared URL.

@@ -1,7 +1,7 @@
 //! The default side panel. It shows the current preset's description, the actions that need no selected node,
 //! and the most common settings.
 
-use crate::compare::cases;
+use crate::experiments::model::questions;
 use crate::lab::model::action::{Action, QuickAction};
 use crate::lab::model::presets;
 use crate::lab::panel::service_panel::{service_buttons, service_changes};
@@ -69,14 +69,14 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                 { form.row(&[Field::Nodes, Field::Loss]) }
                 if props.wants_new_run && props.errors.is_empty() {
                     <Notice tone={Tone::Busy} title="New run required" testid="setup-pending">
-                        <p>{ "The node count and seed cannot change during a run." }</p>
+                        <p>{ "The node count, the seed and the interest cannot change during a run." }</p>
                         <Button label="New run" icon={IconName::Restart} kind={ButtonKind::Primary} testid="home-new-run"
                             onclick={on.reform(|()| Action::NewRun)} />
                     </Notice>
                 }
                 { form.strategy() }
                 <nav class="ways" aria-label="More">
-                    <a class="way" href={Route::to(Section::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
+                    <a class="way" href={Route::to(Section::Experiments, &questions::strategies_for(&props.setup).unwrap_or("question=strategy".to_owned())).to_string()} data-testid="to-compare">
                         { "Compare strategies" }
                     </a>
                     { panel_link("More settings", "open-settings", Side::Settings, &on_view) }

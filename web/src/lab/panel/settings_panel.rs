@@ -1,8 +1,9 @@
 //! The side panel with the less common simulation settings.
 
+use rumormill_sim::latency::Variation;
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
-use crate::setup::{Edit, Errors, Field, Setup, Variation};
+use crate::setup::{Edit, Errors, Field, Setup};
 use crate::ui::settings::{Form, fieldset};
 use crate::ui::{Button, ButtonKind, Check, Choice, IconName, Notice, Panel, SelectField, Tone};
 use crate::viewer::model::action::ViewAction;
@@ -43,7 +44,7 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
             <SelectField label="Jitter" id="variation" value={props.setup.variation.as_str()}
                 options={vec![Choice::new("fixed", "none"), Choice::new("even", "uniform, ±50%"),
                     Choice::new("long-tail", "long tail")]}
-                onchange={form.on.reform(|word: String| Edit::Variation(Variation::parse(&word)))} />
+                onchange={form.on.reform(|word: String| Edit::Variation(Variation::named(&word).unwrap_or(Variation::Even)))} />
         </div>
     };
     let slow_motion = html! {
@@ -58,7 +59,7 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
                         { "The cluster still uses the last valid settings." }
                     </Notice>
                 }
-                { form.gossip_and_limiter() }
+                { form.gossip_and_limiter(&props.setup.optional_fields()) }
                 { fieldset("Network", [latency, slow_motion]) }
             </div>
         </Panel>

@@ -141,7 +141,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
     html! {
         <Dialog title={format!("Configuration of {}", short(&status.node))} testid="live-configure" onclose={props.onclose.clone()}>
             { form.strategy() }
-            { form.gossip_and_limiter() }
+            { form.gossip_and_limiter(&[]) }
             if let Some(value) = now.log.clone() {
                 <TextField label="Log filter" id="live-config-log" {value} hint="For example info, debug, or rumormill=debug"
                     oninput={on.reform(Msg::Log)} />

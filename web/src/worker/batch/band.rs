@@ -1,9 +1,10 @@
 //! Percentiles of a write's coverage, the fraction of nodes that have it, over many simulation runs with
 //! different random seeds.
 
-use super::outcome::Outcome;
 use crate::draw::chart::{DataPoint, Plot, area_between, path};
 use rumormill_core::sort::{sort, sort_by};
+use rumormill_sim::experiment::{Spread, percentile};
+use std::cmp::Reverse;
 
 /// The run in which the write propagated worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,14 +39,11 @@ pub struct Band {
     pub worst_run: WorstRun,
 }
 
-/// The number of simulation runs from which the percentiles are computed. This is enough to make them stable.
-pub const RUNS: u64 = 100;
-
 /// The number of points in time at which the percentile curves are computed. This is more than the chart can
 /// resolve.
 const POINTS: u64 = 160;
 
-const QUANTILES: [f64; 3] = [0.05, 0.5, 0.95];
+const PERCENTILES: [usize; 3] = [5, 50, 95];
 
 impl Band {
     /// Returns three curves of the fraction of nodes that have the write over time: the 5th, 50th and 95th
@@ -65,77 +63,49 @@ impl Band {
     }
 }
 
-/// Returns the fraction of nodes that had the write at `at_us`.
-fn covered_at(outcome: &Outcome, at_us: u64) -> f32 {
-    let after = outcome.steps.partition_point(|step| step.at_us <= at_us);
-    after.checked_sub(1).map_or(0.0, |step| outcome.steps[step].value)
-}
-
-/// Returns the time at which the fraction of nodes that have the write last changed, together with the final
-/// fraction.
-fn last_step(outcome: &Outcome) -> DataPoint {
-    outcome.steps.last().copied().unwrap_or_default()
-}
-
-/// Computes the percentiles over `outcomes`, or returns `None` if there are no outcomes.
-pub fn band(outcomes: &[Outcome]) -> Option<Band> {
-    let worst_run = outcomes.iter().max_by(|a, b| {
-        let rank = |outcome: &Outcome| (outcome.took_us.is_none(), outcome.took_us.unwrap_or(0));
-        rank(a)
-            .cmp(&rank(b))
-            .then(last_step(b).value.total_cmp(&last_step(a).value))
-            .then(b.seed.cmp(&a.seed))
-    })?;
-    let end_us =
-        outcomes.iter().map(|outcome| outcome.took_us.unwrap_or(last_step(outcome).at_us)).max()?.max(1);
+/// Computes the percentiles over `spreads`, or returns `None` if there are none.
+pub fn band(spreads: &[&Spread]) -> Option<Band> {
+    let rank = |spread: &Spread| (spread.running - spread.informed, spread.all_informed_us.unwrap_or(u64::MAX), Reverse(spread.seed));
+    let worst_run = spreads.iter().max_by_key(|spread| rank(spread))?;
+    let end_us = spreads.iter().filter_map(|spread| spread.arrivals_us.last().copied()).max().unwrap_or(0).max(1);
     let points = (0..=POINTS).map(|point| {
         let at_us = end_us * point / POINTS;
-        let mut covered: Vec<f32> = outcomes.iter().map(|outcome| covered_at(outcome, at_us)).collect();
+        let mut covered: Vec<f32> = spreads.iter().map(|spread| covered_at(spread, at_us)).collect();
         sort_by(&mut covered, f32::total_cmp);
-        BandPoint { at_us, percentiles: QUANTILES.map(|part| quantile(&covered, part)) }
+        BandPoint { at_us, percentiles: PERCENTILES.map(|percent| percentile(&covered, percent)) }
     });
-    let mut took: Vec<u64> = outcomes.iter().filter_map(|outcome| outcome.took_us).collect();
+    let mut took: Vec<u64> = spreads.iter().filter_map(|spread| spread.all_informed_us).collect();
     sort(&mut took);
     Some(Band {
         points: points.collect(),
-        runs: outcomes.len() as u32,
+        runs: spreads.len() as u32,
         complete_runs: took.len() as u32,
-        took_us: (!took.is_empty()).then(|| QUANTILES.map(|part| quantile(&took, part))),
-        worst_run: WorstRun { seed: worst_run.seed, took_us: worst_run.took_us },
+        took_us: (!took.is_empty()).then(|| PERCENTILES.map(|percent| percentile(&took, percent))),
+        worst_run: WorstRun { seed: worst_run.seed, took_us: worst_run.all_informed_us },
     })
 }
 
-/// Returns a quantile by the nearest-rank method.
-fn quantile<T: Copy + Default>(sorted: &[T], part: f64) -> T {
-    let at = (part * sorted.len() as f64).ceil() as usize;
-    sorted.get(at.saturating_sub(1)).copied().unwrap_or_default()
-}
-
-/// Returns the median, or `None` if `values` is empty.
-pub fn median(values: &mut [u64]) -> Option<u64> {
-    sort(values);
-    (!values.is_empty()).then(|| quantile(values, 0.5))
+/// Returns the fraction of nodes that had the write at `at_us`.
+fn covered_at(spread: &Spread, at_us: u64) -> f32 {
+    spread.arrivals_us.partition_point(|arrival_us| *arrival_us <= at_us) as f32 / spread.running.max(1) as f32
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Returns the outcome of a simulation run in which all nodes receive the write after `took_ms`.
-    fn outcome(seed: u64, took_ms: u64) -> Outcome {
-        let took_us = took_ms * 1_000;
-        Outcome {
-            seed,
-            steps: vec![DataPoint::new(0, 0.1), DataPoint::new(took_us, 1.0)],
-            took_us: Some(took_us),
-            ..Outcome::default()
-        }
+    /// Returns a run of ten nodes in which `informed` have the write after `took_ms`.
+    fn spread(seed: u64, took_ms: u64, informed: u32) -> Spread {
+        let mut arrivals_us = vec![took_ms * 1_000; informed as usize];
+        arrivals_us[0] = 0;
+        let all_informed_us = (informed == 10).then_some(took_ms * 1_000);
+        Spread { seed, running: 10, informed, arrivals_us, all_informed_us, ..Spread::default() }
     }
 
     #[test]
     fn band_contains_ninety_percent_of_runs() {
-        let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
-        let band = band(&outcomes).expect("at least one run");
+        let spreads: Vec<Spread> = (1..=100).map(|n| spread(n, n, 10)).collect();
+        let band = band(&spreads.iter().collect::<Vec<_>>()).expect("at least one run");
         assert_eq!((band.runs, band.complete_runs, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
         assert_eq!(band.worst_run, WorstRun { seed: 100, took_us: Some(100_000) });
         assert_eq!(band.points[0], BandPoint { at_us: 0, percentiles: [0.1; 3] });
@@ -150,21 +120,9 @@ mod tests {
 
     #[test]
     fn incomplete_run_is_ranked_worst() {
-        let lost = |seed, covered| Outcome {
-            seed,
-            steps: vec![DataPoint::new(0, 0.1), DataPoint::new(9_000, covered)],
-            ..Outcome::default()
-        };
-        let band =
-            band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("at least one run");
+        let spreads = [spread(1, 80, 10), spread(2, 9, 7), spread(3, 9, 4), spread(4, 10, 10)];
+        let band = band(&spreads.each_ref()).expect("at least one run");
         assert_eq!((band.worst_run, band.complete_runs), (WorstRun { seed: 3, took_us: None }, 2));
         assert_eq!(super::band(&[]), None);
-    }
-
-    #[test]
-    fn median_is_an_input_value() {
-        assert_eq!(median(&mut [9, 1, 5]), Some(5));
-        assert_eq!(median(&mut [9, 1]), Some(1));
-        assert_eq!(median(&mut []), None);
     }
 }

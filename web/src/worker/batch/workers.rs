@@ -1,13 +1,12 @@
 //! A pool of Web Workers that executes a queue of simulation runs. The component that owns the pool forwards
 //! the workers' messages to it.
 
-use super::plan::Plan;
 use super::queue::Queue;
 use crate::browser::{Background, Job};
-use crate::protocol::{self, Report};
+use crate::protocol::{self, Point, Report};
 use yew::Callback;
 
-/// A message from a Web Worker: the worker's index in the pool, and its progress report or error.
+/// A message from a Web Worker: the worker's index in the pool, and its result or error.
 pub type WorkerEvent = (usize, Result<Vec<u8>, String>);
 
 /// A pool of Web Workers and the queue of simulation runs that they execute.
@@ -31,8 +30,8 @@ impl Workers {
 
     /// Schedules simulation runs like [`Queue::schedule`]. If the schedule changed, terminates the workers
     /// and returns `true`.
-    pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
-        let are_others = self.queue.schedule(plans, seeds);
+    pub fn schedule(&mut self, points: Vec<Point>, seeds: Vec<u64>) -> bool {
+        let are_others = self.queue.schedule(points, seeds);
         if are_others {
             self.terminate_all();
         }
@@ -69,20 +68,21 @@ impl Workers {
         Ok(())
     }
 
-    /// Handles a worker's message. Returns `true` if it completes a run.
+    /// Records the result of a worker's run.
     ///
     /// # Errors
     /// Returns a description of the failure. All workers are then terminated.
-    pub fn handle(&mut self, (worker, result): WorkerEvent) -> Result<bool, String> {
-        let event = match result.and_then(|bytes| protocol::decode(&bytes)) {
-            Ok(Report::Frame(frame)) => Ok(self.queue.take(worker, *frame)),
-            Ok(Report::Rejected(why)) | Err(why) => Err(why),
-            Ok(_) => Ok(false),
+    pub fn handle(&mut self, (worker, result): WorkerEvent) -> Result<(), String> {
+        let why = match result.and_then(|bytes| protocol::decode(&bytes)) {
+            Ok(Report::Measured(spread)) => {
+                self.queue.take(worker, *spread);
+                return Ok(());
+            }
+            Ok(Report::Rejected(why)) | Err(why) => why,
+            Ok(_) => "the worker sent an unexpected response".to_owned(),
         };
-        if event.is_err() {
-            self.terminate_all();
-        }
-        event
+        self.terminate_all();
+        Err(why)
     }
 
     /// Terminates all workers and puts their unfinished simulation runs back in the queue.

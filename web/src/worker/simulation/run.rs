@@ -1,6 +1,6 @@
 //! The state of a simulation at one point in time. The `timeline` module handles its history and seeking.
 
-use crate::protocol::operation::{split, to_acts};
+use crate::protocol::operation::{groups_after, to_acts};
 use crate::protocol::{Operation, Sample, WRITES_MAX};
 use crate::worker::simulation::missing_write::LossLog;
 use crate::worker::simulation::service_log::ServiceLog;
@@ -108,11 +108,7 @@ impl Run {
 
     /// Applies an operation now, or returns the reason for rejecting it.
     pub(super) fn perform(&mut self, operation: &Operation) -> Result<(), String> {
-        let groups = match operation {
-            Operation::Cut(nodes) => split(&self.groups, self.sim.nodes(), nodes)?,
-            Operation::Heal => Vec::new(),
-            _ => self.groups.clone(),
-        };
+        let groups = groups_after(operation, &self.groups, self.sim.nodes())?;
         for act in to_acts(operation, &groups) {
             self.sim.apply(act).map_err(|error| error.to_string())?;
         }
@@ -123,7 +119,7 @@ impl Run {
         match *operation {
             Operation::DeployService => self.service_log = Some(ServiceLog::default()),
             Operation::Leave(node) => self.left[node as usize] = true,
-            Operation::Restart(node) | Operation::RestartWithData(node) | Operation::Crash(node) => {
+            Operation::Restart(node) | Operation::RestartWithData(node) | Operation::Crash(node) | Operation::Halt(node) => {
                 self.left[node as usize] = false;
             }
             _ => {}

@@ -98,6 +98,10 @@ impl SimWorker {
                 self.update(options, |timeline, _| timeline.apply_all(operations))
             }
             SimCommand::Rest => self.update(options, |timeline, _| timeline.evict_snapshots(0)),
+            SimCommand::Measure { point, seed } => match point.measure(seed) {
+                Ok(spread) => Report::Measured(Box::new(spread)),
+                Err(error) => Report::Rejected(error.to_string()),
+            },
             SimCommand::TraceHash { id, name } => trace_hash(id, &name),
             SimCommand::Rerun { scenario, script, to_us, with_lines } => {
                 Report::Replayed(record::rerun(*scenario, &script, to_us, with_lines))

@@ -1,12 +1,13 @@
 //! Builds a simulation that approximates the observed cluster: the same members, the connected node's
 //! configuration and data, and the measured latency. A real network can behave differently from this model.
 
+use rumormill_sim::latency::Variation;
 use crate::format::counted;
 use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::values::array_elements;
 use crate::protocol::{Operation, TimedOperation};
-use crate::setup::{Field, ORDINARY_NODES_MAX, Setup, Variation};
+use crate::setup::{Field, ORDINARY_NODES_MAX, Setup};
 use crate::worker::batch::band::median;
 use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
