@@ -1,6 +1,6 @@
 //! Checks the generated scenarios for a range of seeds on one thread, without building the node crate.
 //!
-//! Usage: `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts | --rollouts] [DIRECTORY]`.
+//! Usage: `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts | --power | --rollouts] [DIRECTORY]`.
 //!
 //! Prints one line per failure. If a directory is given, each failing scenario is also shrunk and written to
 //! a file that `rumormill sim run` can replay.
@@ -9,7 +9,7 @@ use rumormill_sim::{Scenario, check_until_settled, shrink, swarm};
 use std::process::ExitCode;
 use std::time::Instant;
 
-const USAGE: &str = "usage: swarm A..B [--large | --cuts | --rollouts] [DIRECTORY]";
+const USAGE: &str = "usage: swarm A..B [--large | --cuts | --power | --rollouts] [DIRECTORY]";
 
 /// Generates the scenario for a seed.
 type Draw = fn(u64) -> Scenario;
@@ -28,6 +28,7 @@ fn main() -> ExitCode {
         [] => Some((swarm::infrastructure_scenario, 5_000)),
         ["--large"] => Some((swarm::large_scenario, 50)),
         ["--rollouts"] => Some((swarm::rollout_scenario, 5_000)),
+        ["--power"] => Some((swarm::power_scenario, 5_000)),
         ["--cuts"] => Some((swarm::cut_scenario, 200)),
         _ => None,
     };

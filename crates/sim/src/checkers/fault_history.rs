@@ -180,7 +180,7 @@ impl FaultHistory {
             Act::Pause { node } => {
                 self.paused_nodes.insert(*node);
             }
-            Act::Resume { node } | Act::Crash { node } | Act::PowerCut { node } => {
+            Act::Resume { node } | Act::Crash { node } | Act::PowerCut { node } | Act::Halt { node } => {
                 self.paused_nodes.remove(node);
             }
             Act::Slow { node, delay_us } => {
@@ -293,6 +293,7 @@ fn cannot_cause_false_suspicion(act: &Act) -> bool {
         | Act::Delete { .. }
         | Act::Crash { .. }
         | Act::PowerCut { .. }
+        | Act::Halt { .. }
         | Act::Leave { .. }
         | Act::Backup { .. }
         | Act::Restore { .. }

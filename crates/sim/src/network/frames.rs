@@ -204,12 +204,17 @@ impl Connections {
 
     /// Removes an arriving frame from the network. The frame is marked as lost if its receiving end is
     /// closed.
-    pub(crate) fn take_arrived_frame(&mut self, flight: u64) -> Option<(FrameInFlight, LinkId)> {
+    pub(crate) fn take_arrived_frame(
+        &mut self,
+        flight: u64,
+        queue: &mut EventQueue,
+    ) -> Option<(FrameInFlight, LinkId)> {
         let mut flight = self.frames_in_flight.remove(flight)?;
         let end = self.links.get(flight.link).map(|link| link.ends[usize::from(flight.receiving_end)]);
         let listening = end.filter(|end| end.is_open);
         if listening.is_none() && flight.drop_reason.is_none() {
             flight.drop_reason = Some(DropReason::Gone);
+            self.respond_from_halted_end((flight.link, flight.receiving_end), flight.arrives_at, queue);
         }
         Some((flight, end.map_or(LinkId::Accepted(0), |end| end.id)))
     }

@@ -19,10 +19,12 @@
 //!   link breaks too. If a connection request arrives and its response does not, the link is left half-open.
 //! - A crashed host resets its links, and its unwritten frames are lost. On a cut path, the peer does not
 //!   notice a reset or a close until the timeout.
+//! - A host that loses power resets nothing and refuses nothing (`halts`).
 //! - A link can also die without any error for many minutes (`black_holes`).
 
 mod black_holes;
 mod frames;
+mod halts;
 mod nat;
 mod numbered;
 mod paths;
@@ -40,7 +42,7 @@ use rumormill_core::event::DropReason;
 use rumormill_core::rng::Rng;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Duration, Instant, LinkId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
 /// §2).
@@ -82,6 +84,8 @@ pub(crate) struct Link {
     is_break_scheduled: bool,
     /// For each end of the link, whether the frames and the close towards it are dropped silently.
     is_blocked_towards: [bool; 2],
+    /// For each end of the link, whether its machine has halted, so that it closed without a reset.
+    is_halted_at: [bool; 2],
     /// For each end of the link, when the first of its probes was dropped in that way.
     first_lost_probe_at: [Option<Instant>; 2],
     segment_bytes_max: Option<u16>,
@@ -95,6 +99,8 @@ pub(crate) struct Connections {
     pub(crate) paths: NetworkPaths,
     pub(crate) uplinks: uplinks::Uplinks,
     mtu_by_node: BTreeMap<u32, u32>,
+    /// The nodes whose machines have halted and not restarted.
+    halted_nodes: BTreeSet<u32>,
     latency_rng: Rng,
     loss_rng: Rng,
     duplicate_rng: Rng,
@@ -113,6 +119,7 @@ impl Connections {
             paths: NetworkPaths::default(),
             uplinks: uplinks::Uplinks::default(),
             mtu_by_node: BTreeMap::new(),
+            halted_nodes: BTreeSet::new(),
             latency_rng: rng("latency"),
             loss_rng: rng("loss"),
             duplicate_rng: rng("duplicate"),
@@ -158,6 +165,7 @@ impl Connections {
             blocked_writes: [0; 2],
             is_break_scheduled: false,
             is_blocked_towards: [false; 2],
+            is_halted_at: [false; 2],
             first_lost_probe_at: [None; 2],
             segment_bytes_max: None,
             close_reason: None,
@@ -172,6 +180,7 @@ impl Connections {
     }
 
     /// Responds to a connection request. `accepted` is the link ID at the accepting end, or `None` to refuse.
+    /// A halted machine does not respond.
     pub(crate) fn respond_to_dial(
         &mut self,
         link: u64,
@@ -180,6 +189,9 @@ impl Connections {
         queue: &mut EventQueue,
     ) {
         let Some([dialer, other]) = self.links.get(link).map(|connection| connection.ends) else { return };
+        if self.halted_nodes.contains(&other.node) {
+            return self.schedule_dial_timeout(link, now, queue);
+        }
         let back = now + self.draw_latency(other.node, dialer.node);
         let Some(connection) = self.links.get_mut(link) else { return };
         match accepted {

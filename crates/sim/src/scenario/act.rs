@@ -94,7 +94,8 @@ pub enum Act {
         /// The key to delete.
         key: String,
     },
-    /// Stops a node without notifying its peers. Its data stays on disk.
+    /// Kills a node's process. Its machine resets its links and refuses new ones, so its peers notice quickly. Its data stays
+    /// on disk.
     Crash {
         /// The node to crash.
         node: u32,
@@ -273,7 +274,7 @@ pub enum Act {
         /// Name of the service.
         service: String,
     },
-    /// Cuts the power of a node's machine. Only committed data stays on its disk.
+    /// Cuts the power of a node's machine, which is then silent as after a halt. Only committed data stays on its disk.
     PowerCut {
         /// The node that loses power.
         node: u32,
@@ -351,6 +352,12 @@ pub enum Act {
         node: u32,
         /// The size of the largest packet that passes, or 0 for no limit.
         bytes: u32,
+    },
+    /// Stops a node together with its machine, which is silent until the node restarts: frames to it vanish, and dials to it
+    /// time out. Its data stays on disk.
+    Halt {
+        /// The node that stops.
+        node: u32,
     },
 }
 
@@ -467,6 +474,7 @@ impl Act {
             | Self::Uplink { node, .. }
             | Self::Heartbeat { node, .. }
             | Self::Mtu { node, .. }
+            | Self::Halt { node }
             | Self::PowerCut { node } => each(node),
             Self::ForgetLinks { node, peer } => {
                 each(node);

@@ -38,7 +38,8 @@ impl Sim {
         match act {
             Act::Crash { node } => self.crash(*node),
             Act::Restart { node, data, moved } => self.restart(*node, *data, *moved),
-            Act::PowerCut { node } => self.crash_by_power_cut(*node),
+            Act::PowerCut { node } => self.cut_power(*node),
+            Act::Halt { node } => self.halt(*node),
             Act::Backup { node } => {
                 let host = &mut self.hosts[*node];
                 host.backup = Some(host.copy_disk().ok_or(ActError::NotUp(*node))?);
@@ -265,6 +266,7 @@ impl Sim {
             host.address_change_count += 1;
             host.address = self.scenario.address_after_moves(node, host.address_change_count);
         }
+        self.connections.boot(node, self.now, &mut self.queue);
         self.start_node(node, saved_disk);
         Ok(())
     }
@@ -293,23 +295,26 @@ impl Sim {
         Ok(())
     }
 
-    fn crash_by_power_cut(&mut self, node: u32) -> Result<(), ActError> {
-        match &self.hosts[node] {
-            Host { engine: None, .. } => Err(ActError::NotUp(node)),
-            Host { disk_journal: None, .. } => Err(ActError::NoDisks),
-            _ => {
-                self.power_off_disk_and_service(node);
-                self.crash(node)
-            }
-        }
-    }
-
-    /// Stops the disk and the service of a machine, as far as they are simulated. The caller stops the node.
-    pub(super) fn power_off_disk_and_service(&mut self, node: u32) {
-        if let Host { engine: Some(engine), disk_journal: Some(journal), .. } = &mut self.hosts[node] {
-            journal.record_power_failure(engine, self.now);
+    /// Stops a node together with its machine, without notifying its peers.
+    pub(super) fn halt(&mut self, node: u32) -> Result<(), ActError> {
+        if self.hosts[node].engine.is_none() {
+            return Err(ActError::NotUp(node));
         }
         self.power_off_machine(node);
+        // The crash then has no links left to reset.
+        let ends = core::mem::take(&mut self.hosts[node].link_ends_by_id);
+        let ends: Vec<_> = ends.values().copied().collect();
+        self.connections.halt(node, &ends, self.now, &mut self.queue);
+        self.crash(node)
+    }
+
+    /// Halts a machine, and discards the data that its node has not committed.
+    pub(super) fn cut_power(&mut self, node: u32) -> Result<(), ActError> {
+        let host = &mut self.hosts[node];
+        let engine = host.engine.as_mut().ok_or(ActError::NotUp(node))?;
+        let journal = host.disk_journal.as_mut().ok_or(ActError::NoDisks)?;
+        journal.record_power_failure(engine, self.now);
+        self.halt(node)
     }
 
     fn execute_client_write(&mut self, node: u32, key: &str, act: &Act) -> Result<(), ActError> {

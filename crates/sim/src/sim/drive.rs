@@ -302,7 +302,7 @@ impl Sim {
     }
 
     fn on_frame_arrived(&mut self, id: u64) {
-        let Some((flight, link)) = self.connections.take_arrived_frame(id) else { return };
+        let Some((flight, link)) = self.connections.take_arrived_frame(id, &mut self.queue) else { return };
         self.retain_frame_for_inspection(id, &flight);
         if let Some(fate) = flight.drop_reason {
             self.record_lost_frame(&flight, fate);

@@ -188,9 +188,12 @@ impl Sim {
         let is_node_up = self.hosts[node].engine.is_some();
         let (machine, mut context) = self.machine_mut(node);
         let Some(symptom) = machine.show_symptom(index, is_node_up, &mut context) else { return };
-        if symptom.cuts_power() {
-            self.power_off_disk_and_service(node);
-        }
-        self.crash(node).expect("the node is running");
+        let has_disk = self.hosts[node].disk_journal.is_some();
+        let stopped = match symptom.cuts_power() {
+            true if has_disk => self.cut_power(node),
+            true => self.halt(node),
+            false => self.crash(node),
+        };
+        stopped.expect("the node is running");
     }
 }

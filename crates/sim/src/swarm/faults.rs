@@ -226,6 +226,17 @@ pub(super) fn end_active_faults(draft: &mut ScenarioDraft, picker: &mut Picker, 
     }
 }
 
+/// Turns some crashes into halts.
+pub(super) fn add_halts(scenario: &mut Scenario, picker: &mut Picker) {
+    for Timed { act, .. } in &mut scenario.acts {
+        if let Act::Crash { node } = *act
+            && picker.chance(40)
+        {
+            *act = Act::Halt { node };
+        }
+    }
+}
+
 /// Turns most crashes into power cuts, and adds one power failure of all nodes.
 pub(super) fn add_power_cuts(scenario: &mut Scenario, picker: &mut Picker) {
     for Timed { act, .. } in &mut scenario.acts {

@@ -65,11 +65,13 @@ pub fn scenario(seed: u64) -> Scenario {
 }
 
 /// Like [`scenario`], but about half of the seeds also have overload, NAT routers, outbound-only nodes or links that die silently.
+/// Some crashes are replaced by halts.
 pub fn infrastructure_scenario(seed: u64) -> Scenario {
     let mut scenario = scenario(seed);
     let mut acts = infrastructure::random_limits(&scenario, &mut Picker::new("conditions", seed));
     acts.extend(infrastructure::random_black_holes(&scenario, &mut Picker::new("black holes", seed)));
     insert_first(&mut scenario, acts);
+    faults::add_halts(&mut scenario, &mut Picker::new("halts", seed));
     scenario
 }
 

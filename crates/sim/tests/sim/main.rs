@@ -39,6 +39,8 @@ mod loss;
 mod links;
 /// Links that die silently, paths that drop large packets, and stalled replication.
 mod black_holes;
+/// Machines that stop silently.
+mod halts;
 /// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;

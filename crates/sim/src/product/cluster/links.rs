@@ -72,7 +72,7 @@ impl Cluster {
                 }
             }
             Scheduled::Frame { flight } => {
-                if let Some((flight, link)) = self.connections.take_arrived_frame(flight)
+                if let Some((flight, link)) = self.connections.take_arrived_frame(flight, &mut self.queue)
                     && flight.drop_reason.is_none()
                 {
                     self.deliver(flight.to, Input::Received { link, frame: flight.frame });
