@@ -37,10 +37,11 @@ fn sections(view: &View) -> Html {
         let input = view.lab_input.as_ref().and_then(NumberedInput::decode);
         html! { <Lab key={view.reset_count} {active} {is_dark} {query} {on_query} {input} /> }
     });
-    let experiments = view.section(Section::Experiments, |SectionProps { active, query, on_query, .. }| {
-        let on_play = Callback::from(|cluster| LabInput::Cluster(cluster).open());
-        html! { <Experiments {active} {query} {on_query} {on_play} /> }
-    });
+    let experiments =
+        view.section(Section::Experiments, |SectionProps { active, query, on_query, .. }| {
+            let on_play = Callback::from(|cluster| LabInput::Cluster(cluster).open());
+            html! { <Experiments {active} {query} {on_query} {on_play} /> }
+        });
     let replay = view.section(Section::Replay, |SectionProps { active, is_dark, query, on_query }| {
         let on_run = Callback::from(|run: AttrValue| LabInput::Run(run.to_string()).open());
         html! { <Replay key={view.reset_count} {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }

@@ -33,7 +33,8 @@ pub enum Section {
 
 impl Section {
     /// All sections, in display order.
-    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Learn, Self::Lab, Self::Experiments, Self::Replay];
+    pub const ALL: [Self; 6] =
+        [Self::Start, Self::Live, Self::Learn, Self::Lab, Self::Experiments, Self::Replay];
 
     /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {

@@ -154,7 +154,8 @@ impl Setup {
     /// Returns the form values that give `scenario`, apart from its actions, or `None` if there are none.
     pub fn of(scenario: &Scenario) -> Option<Self> {
         let Scenario { nodes, seed, tuning, network, interest, .. } = *scenario;
-        let mut setup = Self::default().with(Field::Nodes, nodes.to_string()).with(Field::Seed, seed.to_string());
+        let mut setup =
+            Self::default().with(Field::Nodes, nodes.to_string()).with(Field::Seed, seed.to_string());
         setup = setup.with_value(Field::Probe, tuning.probe_us.as_millis());
         setup = setup.with_value(Field::RoundJitter, tuning.jitter_percent.into());
         if interest > 0 {
@@ -269,7 +270,8 @@ impl Setup {
         let [interval, latency_us, seed] = [Field::Interval, Field::Latency, Field::Seed].map(&mut value);
         let refill = if self.limiter == LimiterKind::Unlimited { 0 } else { value(Field::Refill) };
         let interest = if self.can_lose_interest() { value(Field::Interest) as u32 } else { 0 };
-        let [jitter, probe_ms] = [Field::RoundJitter, Field::Probe].map(|field| (!self.is_empty(field)).then(|| value(field)));
+        let [jitter, probe_ms] =
+            [Field::RoundJitter, Field::Probe].map(|field| (!self.is_empty(field)).then(|| value(field)));
         if !errors.is_empty() {
             return Err(errors);
         }
@@ -284,7 +286,8 @@ impl Setup {
             arity,
             interval_us,
             jitter_percent: jitter.map_or(defaults.jitter_percent, |percent| percent as u8),
-            probe_us: probe_ms.map_or(usual_probe_us.clamp(INTERVAL_MIN, INTERVAL_MAX), Duration::from_millis),
+            probe_us: probe_ms
+                .map_or(usual_probe_us.clamp(INTERVAL_MIN, INTERVAL_MAX), Duration::from_millis),
             link_idle_us: (interval_us * 10).max(defaults.link_idle_us),
             limiter: limiter(self.limiter, tokens, refill),
             ..defaults
@@ -317,7 +320,9 @@ impl Setup {
     /// Returns a note for the user if the value in `field` is valid but unusual, such as a fanout of 0.
     pub fn note(&self, field: Field) -> Option<&'static str> {
         if field == Field::Interest {
-            return Some("The number of contacts that deliver nothing new (k). If it is empty, nodes never lose interest.");
+            return Some(
+                "The number of contacts that deliver nothing new (k). If it is empty, nodes never lose interest.",
+            );
         }
         let value = self.number(field)?;
         match field {
@@ -332,8 +337,12 @@ impl Setup {
                 "All messages except handshakes are lost. Writes do not propagate, and members mark \
                  each other down.",
             ),
-            Field::Loss if value > 0.0 => Some("Drops whole messages, except handshakes. TCP would resend them, and so turn loss into delay."),
-            Field::RoundJitter if value == 0.0 => Some("All nodes start their rounds at the same time, as the theory assumes."),
+            Field::Loss if value > 0.0 => Some(
+                "Drops whole messages, except handshakes. TCP would resend them, and so turn loss into delay.",
+            ),
+            Field::RoundJitter if value == 0.0 => {
+                Some("All nodes start their rounds at the same time, as the theory assumes.")
+            }
             Field::Tokens if value == 0.0 => Some("Without tokens, nodes send only handshakes."),
             _ => None,
         }

@@ -52,7 +52,9 @@ impl<S: State> Engine<S> {
         self.is_mongering() && (self.interest.misses_left > 0 || self.has_new_rumor())
     }
 
-    pub(super) fn is_mongering(&self) -> bool {
+    /// Returns `true` if the node can lose interest under its current settings.
+    #[doc(hidden)]
+    pub fn is_mongering(&self) -> bool {
         let tuning = &self.config.tuning;
         self.interest.misses_max > 0 && tuning.strategy == Strategy::Random && tuning.mode == Mode::Push
     }

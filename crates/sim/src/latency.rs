@@ -59,9 +59,10 @@ impl Variation {
         let us = median_us.as_micros();
         match self {
             Self::Fixed => Latency::Fixed(median_us),
-            Self::Even => {
-                Latency::Uniform { min_us: Duration::from_micros(us / 2), max_us: Duration::from_micros(us * 3 / 2) }
-            }
+            Self::Even => Latency::Uniform {
+                min_us: Duration::from_micros(us / 2),
+                max_us: Duration::from_micros(us * 3 / 2),
+            },
             Self::LongTail => Latency::LongTail { median_us, p99_us: (median_us * 4).min(LATENCY_MAX) },
         }
     }

@@ -15,6 +15,8 @@ pub enum State {
     Joining,
     /// The node's process is suspended.
     Paused,
+    /// The node is running, but has lost interest in spreading its writes.
+    Uninterested,
     /// The node is unresponsive: a response that was expected from it is overdue.
     Silent,
     Suspect,
@@ -104,7 +106,7 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let has = |wanted| places(&|state, write| state == wanted && write == WriteState::Has);
     let is_open = |state, write| state != State::Joining && write != WriteState::Has;
     let is_full = |state, write| (state, write) == (State::Alive, WriteState::Has);
-    let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
+    let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused | State::Uninterested);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     // Joining, unresponsive and suspected nodes are drawn with special shapes. To keep those shapes
     // recognisable, such a node gets a blue dot instead of a blue fill when it has the displayed write.
@@ -120,6 +122,7 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     for (look, places) in [
         (Look::Hollow, places(&|state, write| is_up(state) && is_open(state, write))),
         (Look::Outlined(Color::Fresh), has(State::Paused)),
+        (Look::Outlined(Color::Fresh), has(State::Uninterested)),
         (Look::Filled(Color::Fresh), places(&is_full)),
         (Look::Suspect, is(State::Suspect)),
         (Look::Down, is(State::Down)),

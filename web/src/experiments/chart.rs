@@ -39,16 +39,21 @@ pub(super) struct Pointer {
 impl<'a> Chart<'a> {
     pub(super) fn new(study: &'a Study, lines: &'a [Line<'a>]) -> Self {
         let count = study.columns();
-        let numbers: Option<Vec<f64>> = study.points[..count].iter().map(|point| study.against().number(point)).collect();
+        let numbers: Option<Vec<f64>> =
+            study.points[..count].iter().map(|point| study.against().number(point)).collect();
         let columns: Vec<f64> = match &numbers {
-            Some(numbers) => numbers.iter().map(|number| Scale::spanning(numbers).position(*number)).collect(),
+            Some(numbers) => {
+                numbers.iter().map(|number| Scale::spanning(numbers).position(*number)).collect()
+            }
             None => (0..count).map(|column| (column as f64 + 0.5) / count as f64).collect(),
         };
         let mut order: Vec<usize> = (0..count).collect();
         sort_by(&mut order, |a, b| columns[*a].total_cmp(&columns[*b]));
         let mut values = Vec::new();
         for dot in lines.iter().flat_map(|line| &line.dots) {
-            values.extend(figures(dot).into_iter().flat_map(|figures| [figures.low, figures.mean, figures.high]));
+            values.extend(
+                figures(dot).into_iter().flat_map(|figures| [figures.low, figures.mean, figures.high]),
+            );
             values.extend(dot.theory.map(|theory| theory.value));
         }
         let is_time = matches!(study.measure, Measure::Time | Measure::Detection);
@@ -57,7 +62,8 @@ impl<'a> Chart<'a> {
     }
 
     pub(super) fn render(&self, pointer: &Pointer) -> Html {
-        let grid: String = self.vertical.ticks().map(|tick| path(&[0.0, 1.0].map(|x| self.at(x, tick)))).collect();
+        let grid: String =
+            self.vertical.ticks().map(|tick| path(&[0.0, 1.0].map(|x| self.at(x, tick)))).collect();
         let scale = if self.vertical.is_logarithmic() { ", on a logarithmic scale" } else { "" };
         let on_select = pointer.on_select.clone();
         let onpointerleave = move |event: PointerEvent| {
@@ -101,17 +107,24 @@ impl<'a> Chart<'a> {
 
     /// Returns the connected stretches of a line's values. A point without a value interrupts the line.
     fn stretches(&self, line: usize, value: impl Fn(&Dot<'_>) -> Option<f64>) -> Vec<Vec<Point>> {
-        let point = |&column: &usize| Some(self.at(self.x(line, column), value(&self.lines[line].dots[column])?));
+        let point =
+            |&column: &usize| Some(self.at(self.x(line, column), value(&self.lines[line].dots[column])?));
         let points: Vec<Option<Point>> = self.order.iter().map(point).collect();
         let stretches = points.chunk_by(|a, b| self.is_continuous && a.is_some() && b.is_some());
         stretches.map(|stretch| stretch.iter().flatten().copied().collect()).collect()
     }
 
     fn paths(&self, line: usize) -> Html {
-        let curve = |stretches: Vec<Vec<Point>>| stretches.iter().map(|stretch| path(&widen(stretch))).collect::<String>();
+        let curve = |stretches: Vec<Vec<Point>>| {
+            stretches.iter().map(|stretch| path(&widen(stretch))).collect::<String>()
+        };
         let lows = self.stretches(line, |dot| Some(figures(dot)?.low));
         let highs = self.stretches(line, |dot| Some(figures(dot)?.high));
-        let band: String = highs.iter().zip(lows).map(|(high, low)| path(&area_between(widen(high), &widen(&low)))).collect();
+        let band: String = highs
+            .iter()
+            .zip(lows)
+            .map(|(high, low)| path(&area_between(widen(high), &widen(&low))))
+            .collect();
         html! {
             <g class={ink(line)}>
                 <path class="plot-band" d={band} />
@@ -125,7 +138,9 @@ impl<'a> Chart<'a> {
         let mut ticks = Vec::new();
         for value in self.vertical.ticks() {
             let style = place(0.0, self.vertical.position(value));
-            ticks.push(html! { <span class="plot-y" {style}>{ round_figure(self.study.measure, value) }</span> });
+            ticks.push(
+                html! { <span class="plot-y" {style}>{ round_figure(self.study.measure, value) }</span> },
+            );
         }
         let mut free_from = 0.0;
         for &column in &self.order {
@@ -157,8 +172,11 @@ impl<'a> Chart<'a> {
                 on_select.emit(Some(point));
             }
         };
-        let onclick: Callback<MouseEvent> =
-            if is_selected { pointer.on_open.reform(move |_| point) } else { pointer.on_select.reform(move |_| Some(point)) };
+        let onclick: Callback<MouseEvent> = if is_selected {
+            pointer.on_open.reform(move |_| point)
+        } else {
+            pointer.on_select.reform(move |_| Some(point))
+        };
         html! {
             <span class={classes!("plot-dot", ink(line), shape, is_selected.then_some("plot-selected"))}
                 style={place(self.x(line, column), self.y(dot))} {onpointerenter} {onclick} data-testid={format!("plot-dot-{point}")} />
@@ -193,7 +211,8 @@ impl<'a> Chart<'a> {
                 labels.push((self.vertical.position(theory.value), class, theory.label.to_owned()));
             }
             if let Some(dot) = dots.rfind(|dot| dot.summary.is_some()) {
-                let mean = dot.mean().map_or_else(|| "never".to_owned(), |mean| figure(self.study.measure, mean));
+                let mean =
+                    dot.mean().map_or_else(|| "never".to_owned(), |mean| figure(self.study.measure, mean));
                 let text = match (self.is_continuous, line.name.as_str()) {
                     (true, "") => mean,
                     (true, name) => format!("{name}: {mean}"),

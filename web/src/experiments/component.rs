@@ -122,11 +122,17 @@ impl Component for Experiments {
             Msg::Copy(name, text) => {
                 let on_report = ctx.link().callback(Msg::Report);
                 let denial = format!("The browser denied clipboard access. Copy this instead: {text}");
-                files::copy(&text, move |is_done| on_report.emit(if is_done { format!("Copied the {name}.") } else { denial }));
+                files::copy(&text, move |is_done| {
+                    on_report.emit(if is_done { format!("Copied the {name}.") } else { denial })
+                });
             }
             Msg::SaveCsv => {
                 let Ok(study) = &self.study else { return false };
-                let is_saved = files::save("rumormill-experiment.csv", "text/csv", &results::csv(study, self.workers.queue()));
+                let is_saved = files::save(
+                    "rumormill-experiment.csv",
+                    "text/csv",
+                    &results::csv(study, self.workers.queue()),
+                );
                 self.report = if is_saved { String::new() } else { share::REFUSED.to_owned() };
             }
             Msg::Report(report) => self.report = report,
@@ -219,9 +225,14 @@ impl Experiments {
         } else if is_grid {
             grid(study, &lines, &on_open)
         } else {
-            Chart::new(study, &lines).render(&Pointer { selected: self.selected, on_select: ctx.link().callback(Msg::Select), on_open })
+            Chart::new(study, &lines).render(&Pointer {
+                selected: self.selected,
+                on_select: ctx.link().callback(Msg::Select),
+                on_open,
+            })
         };
-        let waiting = if is_done { "The runs give nothing to compare" } else { "Running the first simulations…" };
+        let waiting =
+            if is_done { "The runs give nothing to compare" } else { "Running the first simulations…" };
         html! {
             <>
                 <h2 data-testid="experiment-headline">{ headline.as_deref().unwrap_or(waiting) }</h2>
@@ -239,8 +250,12 @@ impl Experiments {
         let runs = counted(study.experiment.runs as usize, "run", "runs");
         match (done < all, is_grid) {
             (true, _) => format!("Preliminary: {done} of {all} runs are done."),
-            (false, true) => format!("Each cell has the means of {runs} of the real engine, and the share of nodes with the write."),
-            (false, false) => format!("Each point is the mean of {runs} of the real engine. The band contains 90% of them."),
+            (false, true) => format!(
+                "Each cell has the means of {runs} of the real engine, and the share of nodes with the write."
+            ),
+            (false, false) => {
+                format!("Each point is the mean of {runs} of the real engine. The band contains 90% of them.")
+            }
         }
     }
 

@@ -27,7 +27,8 @@ pub(super) fn controls(form: &Form, on: &Callback<Edit>) -> Html {
     let against = form.against.0;
     let lines = form.lines.as_ref().map(|(setting, _)| *setting);
     let other_settings = Setting::ALL.into_iter().filter(|setting| lines.is_some() || *setting != against);
-    let line_options: Vec<Choice> = std::iter::once(Choice::new("", "One line")).chain(other_settings.map(choice)).collect();
+    let line_options: Vec<Choice> =
+        std::iter::once(Choice::new("", "One line")).chain(other_settings.map(choice)).collect();
     let values = |id: &'static str, setting: Setting| {
         html! { <TextField label="Values" {id} value={form.text(setting).to_owned()} oninput={on.reform(move |text| Edit::Type(setting, text))} /> }
     };
@@ -65,7 +66,8 @@ fn constant(form: &Form, setting: Setting, on: &Callback<Edit>) -> Html {
     if !names.contains(&value.as_str()) {
         names.push(&value);
     }
-    let options: Vec<Choice> = names.into_iter().map(|name| Choice::new(name.to_owned(), name.to_owned())).collect();
+    let options: Vec<Choice> =
+        names.into_iter().map(|name| Choice::new(name.to_owned(), name.to_owned())).collect();
     html! { <div key={setting.name()} title={setting.help()}><SelectField {label} {id} {value} {options} onchange={on} /></div> }
 }
 
@@ -77,7 +79,9 @@ fn describe_cluster(form: &Form) -> String {
         let default = setting.text(&conditions);
         if setting.set(&mut conditions, form.text(setting)).is_err() {
             parts.push(format!("invalid {}", setting_label(setting)));
-        } else if matches!(setting, Setting::Nodes | Setting::Strategy) || setting.text(&conditions) != default {
+        } else if matches!(setting, Setting::Nodes | Setting::Strategy)
+            || setting.text(&conditions) != default
+        {
             parts.push(words::value(setting, &conditions));
         }
     }

@@ -58,7 +58,9 @@ fn cell(study: &Study, dot: &Dot<'_>, end_us: u64, on_open: &Callback<usize>) ->
     let missed = dot.spreads.iter().map(|spread| spread.running - spread.informed).max()?;
     let worst = match band.worst_run.took_us {
         Some(us) => format!("worst {}", span(us)),
-        None => format!("{} of {} runs missed up to {}", band.runs - band.complete_runs, band.runs, nodes(missed)),
+        None => {
+            format!("{} of {} runs missed up to {}", band.runs - band.complete_runs, band.runs, nodes(missed))
+        }
     };
     Some(html! {
         <button type="button" class="grid-cell" onclick={on_open.reform(move |_| point)} data-testid={format!("open-point-{point}")}>

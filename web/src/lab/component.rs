@@ -282,7 +282,7 @@ impl Lab {
             Report::Record(record) => self.on_record(ctx, *record),
             Report::TraceHash { id, hash } => self.hook.resolve(id, hash),
             Report::Idle => needs_render = false,
-            Report::Opened { .. } | Report::Replayed(_) => {
+            Report::Opened { .. } | Report::Replayed(_) | Report::Measured(_) => {
                 self.driver.error = Some("unexpected response from the worker".to_owned())
             }
         }

@@ -91,7 +91,7 @@ fn side(sim: &Simulation, ctx: &Context<Lab>, on: &Callback<Action>) -> SideSlot
         None => Html::default(),
     };
     let statistics = html! {
-        <Sweep plan={sim.plan()} playing={sim.viewer.playback.playing} on_band={ctx.link().callback(Msg::Band)}
+        <Sweep script={sim.script_to_sweep()} write={sim.write_to_sweep()} playing={sim.viewer.playback.playing} on_band={ctx.link().callback(Msg::Band)}
             on_open={on.reform(Action::Open)} />
     };
     SideSlots { home, node_actions, on_drop: Some(on.reform(|()| Action::DropNext)), statistics }

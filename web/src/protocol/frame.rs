@@ -36,6 +36,8 @@ pub enum NodeState {
     Paused,
     /// The node has not joined the cluster yet. Used only in recordings.
     Absent,
+    /// The node is running, but has lost interest in spreading its writes.
+    Uninterested,
 }
 
 impl NodeState {
@@ -47,11 +49,12 @@ impl NodeState {
             Self::Left => "left",
             Self::Paused => "paused",
             Self::Absent => "not joined",
+            Self::Uninterested => "lost interest",
         }
     }
 
     pub fn is_up(self) -> bool {
-        matches!(self, Self::Alive | Self::Joining | Self::Paused)
+        matches!(self, Self::Alive | Self::Joining | Self::Paused | Self::Uninterested)
     }
 }
 
@@ -169,6 +172,8 @@ pub struct Spread {
     pub pending: bool,
     /// Whether the gossip strategy includes anti-entropy repair.
     pub has_anti_entropy: bool,
+    /// Whether nodes can lose interest in a rumor, and all have.
+    pub has_died_out: bool,
     /// Whether the network is partitioned.
     pub is_partitioned: bool,
     /// The number of node pairs whose path is individually blocked in one or both directions.

@@ -236,7 +236,11 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
 /// Returns `true` if the operation injects a fault.
 pub fn is_fault(operation: &Operation) -> bool {
     match operation {
-        Operation::Crash(_) | Operation::Halt(_) | Operation::Leave(_) | Operation::Pause(_) | Operation::Drop(_) => true,
+        Operation::Crash(_)
+        | Operation::Halt(_)
+        | Operation::Leave(_)
+        | Operation::Pause(_)
+        | Operation::Drop(_) => true,
         Operation::Cut(_) | Operation::CutOneWay { .. } | Operation::Skew { .. } | Operation::Nat(_) => true,
         Operation::DelayLink { latency_us, .. } => latency_us.is_some(),
         Operation::Slow { delay_us, .. } => *delay_us > 0,

@@ -165,7 +165,7 @@ impl Replay {
             }
             Report::Rejected(why) => self.state.viewer.rejection = Some(why),
             Report::Idle => needs_render = false,
-            Report::TraceHash { .. } | Report::Replayed(_) => {
+            Report::TraceHash { .. } | Report::Replayed(_) | Report::Measured(_) => {
                 self.driver.error = Some("unexpected response from the worker".to_owned())
             }
         }

@@ -155,6 +155,7 @@ impl Driver {
         html! {
             <PicturePanel {view_kind} {fault_symbols} has_unknown={view.latest.has_unknown} knows_truth={!view.is_of_real_nodes()}
                 uplinks={self.frame.uplinks.clone()} has_failing_service={view.failing_count() > 0}
+                can_lose_interest={view.scenario().is_some_and(|scenario| scenario.interest > 0)}
                 nodes={view.nodes()} headline={headline(view)} source={slots.title} hint={hint.map(AttrValue::from)}
                 caption={view.caption(self.canvases.rows()).map(AttrValue::from)} options={options(view, slots.zones, on)}
                 selection={selection(view)} canvases={self.canvases.canvases.clone()} {table}

@@ -195,7 +195,9 @@ impl CheckedRun<'_> {
             } else {
                 self.run_periodic_checks()?;
                 self.next_check_at = next + CHECK_INTERVAL;
-                if next == self.ends_at || ((self.has_stayed_settled() || self.has_rumor_ended()) && stop_when_settled) {
+                if next == self.ends_at
+                    || ((self.has_stayed_settled() || self.has_rumor_ended()) && stop_when_settled)
+                {
                     return self.check_idle_traffic();
                 }
             }
@@ -234,10 +236,7 @@ impl CheckedRun<'_> {
 
     /// Returns `true` if nodes can lose interest, all of them have, and no action remains.
     fn has_rumor_ended(&mut self) -> bool {
-        self.sim.scenario().interest > 0
-            && self.remaining_acts.peek().is_none()
-            && self.sim.interested() == 0
-            && !self.sim.has_pending_data()
+        self.remaining_acts.peek().is_none() && self.sim.has_rumor_died_out()
     }
 
     /// Updates `settled_at`, and returns `true` if all liveness properties have held for long enough.

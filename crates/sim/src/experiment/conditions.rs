@@ -140,7 +140,9 @@ impl Conditions {
 
     /// Returns `true` if messages are lost, or nodes or links fail.
     pub fn has_faults(&self) -> bool {
-        self.effective_loss_ppm() > 0 || self.failed_ppm > 0 || matches!(self.fault, Fault::Crashes | Fault::Partition)
+        self.effective_loss_ppm() > 0
+            || self.failed_ppm > 0
+            || matches!(self.fault, Fault::Crashes | Fault::Partition)
     }
 
     fn cluster(&self, seed: u64) -> Scenario {
@@ -165,7 +167,11 @@ impl Conditions {
             nodes: self.nodes,
             tuning,
             interest: self.interest,
-            first_round: if is_synchronous { FirstRound::After(self.interval_us) } else { FirstRound::Random },
+            first_round: if is_synchronous {
+                FirstRound::After(self.interval_us)
+            } else {
+                FirstRound::Random
+            },
             network: Network {
                 latency: self.variation.around(self.latency_us),
                 loss_ppm: self.effective_loss_ppm(),

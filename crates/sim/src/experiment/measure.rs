@@ -143,7 +143,8 @@ impl Measure {
         sort_by(&mut values, f64::total_cmp);
         let mean = values.iter().sum::<f64>() / values.len() as f64;
         let nearest = valued.iter().min_by(|(_, a), (_, b)| (a - mean).abs().total_cmp(&(b - mean).abs()));
-        let figures = nearest.map(|_| Figures { mean, low: percentile(&values, 5), high: percentile(&values, 95) });
+        let figures =
+            nearest.map(|_| Figures { mean, low: percentile(&values, 5), high: percentile(&values, 95) });
         Some(Summary {
             runs: runs.len() as u32,
             unfinished: (runs.len() - values.len()) as u32,

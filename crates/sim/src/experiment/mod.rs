@@ -124,7 +124,8 @@ impl Experiment {
     /// Returns the names and values that describe the experiment: the axes, and then whatever differs from the defaults.
     pub fn parameters(&self) -> Vec<(&'static str, String)> {
         let defaults = Self::default();
-        let mut parameters: Vec<_> = self.axes.iter().map(|axis| (axis.setting.name(), axis.values.join(","))).collect();
+        let mut parameters: Vec<_> =
+            self.axes.iter().map(|axis| (axis.setting.name(), axis.values.join(","))).collect();
         for setting in Setting::ALL {
             let value = setting.text(&self.base);
             if value != setting.text(&defaults.base) && self.axes.iter().all(|axis| axis.setting != setting) {

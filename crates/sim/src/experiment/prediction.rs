@@ -30,14 +30,18 @@ pub fn prediction(measure: Measure, conditions: &Conditions) -> Option<Predictio
         return None;
     }
     let (label, value) = match (measure, strategy) {
-        (Measure::Hops, Strategy::Tree) => ("At most ⌈log n / log arity⌉", theory::tree_hops(nodes, arity)?.into()),
+        (Measure::Hops, Strategy::Tree) => {
+            ("At most ⌈log n / log arity⌉", theory::tree_hops(nodes, arity)?.into())
+        }
         (_, Strategy::Random) if !has_separate_rounds(conditions) => return None,
         (Measure::Rounds, Strategy::Random) if interest == 0 => match (mode, fanout) {
             (Mode::Push, 1..) => ("Pittel", theory::push_rounds_with_fanout(nodes, fanout)),
             (Mode::PushPull, 1) => ("Karp et al.", theory::push_pull_rounds(nodes)),
             _ => return None,
         },
-        (Measure::Residue, Strategy::Random) if interest > 0 && nodes >= RESIDUE_NODES_MIN && conditions.warm_up == 0 => {
+        (Measure::Residue, Strategy::Random)
+            if interest > 0 && nodes >= RESIDUE_NODES_MIN && conditions.warm_up == 0 =>
+        {
             ("Demers et al.", theory::residue(interest))
         }
         _ => return None,
@@ -48,7 +52,10 @@ pub fn prediction(measure: Measure, conditions: &Conditions) -> Option<Predictio
 /// Returns the sentences that must accompany `measures` under the conditions of `points`.
 pub fn caveats(measures: &[Measure], points: &[Conditions]) -> Vec<&'static str> {
     let mut caveats = Vec::new();
-    if points.iter().any(|point| point.strategy == Strategy::Random && point.interest == 0 && point.has_faults()) {
+    if points
+        .iter()
+        .any(|point| point.strategy == Strategy::Random && point.interest == 0 && point.has_faults())
+    {
         caveats.push(
             "Faults can speed up random gossip: a broken link or an unanswered probe starts an extra exchange, which also \
              carries the write.",
@@ -70,7 +77,8 @@ fn is_ideal(conditions: &Conditions) -> bool {
         LimiterConfig::Unlimited => true,
         LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
             let refill = u64::from(refill_per_s) * conditions.interval_us.as_micros() / 1_000_000;
-            refill.min(capacity.into()) >= TOKENS_PER_CONTACT * u64::from(conditions.fanout.max(conditions.arity))
+            refill.min(capacity.into())
+                >= TOKENS_PER_CONTACT * u64::from(conditions.fanout.max(conditions.arity))
         }
         LimiterConfig::Window { .. } => false,
     };

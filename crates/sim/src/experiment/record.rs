@@ -32,7 +32,9 @@ fn fields(conditions: &Conditions, spread: &Spread) -> Vec<(&'static str, Value)
     let settings = Setting::ALL.map(|setting| {
         let value = match (setting, setting.number(conditions)) {
             (_, None) => setting.text(conditions).into(),
-            (Setting::Interval | Setting::Latency | Setting::Loss | Setting::Failed, Some(number)) => number.into(),
+            (Setting::Interval | Setting::Latency | Setting::Loss | Setting::Failed, Some(number)) => {
+                number.into()
+            }
             (_, Some(count)) => Value::from(count as u64),
         };
         (setting.column(), value)

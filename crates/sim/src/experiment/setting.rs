@@ -111,8 +111,12 @@ impl Setting {
             Self::Interval => "Interval between gossip rounds",
             Self::Loss => "Share of the messages that are lost, such as 0.01 or 1%",
             Self::Latency => "One-way message latency",
-            Self::Failed => "Share of the nodes that fail silently at the time of the write, such as 0.1 or 10%",
-            Self::Interest => "Number of useless contacts after which a node stops pushing at random (k); 0 is never",
+            Self::Failed => {
+                "Share of the nodes that fail silently at the time of the write, such as 0.1 or 10%"
+            }
+            Self::Interest => {
+                "Number of useless contacts after which a node stops pushing at random (k); 0 is never"
+            }
             Self::WarmUp => "Number of writes before the measured one",
             Self::Fault => "A typical fault: none, loss:SHARE, crashes (of a tenth) or partition (for 4 s)",
             Self::Variation => "Variation of the latency: fixed, even (by half) or long-tail",
@@ -122,7 +126,8 @@ impl Setting {
 
     /// Sets this setting from `text`.
     pub fn set(self, conditions: &mut Conditions, text: &str) -> Result<(), InvalidValue> {
-        self.try_set(conditions, text.trim()).ok_or_else(|| InvalidValue { setting: self, text: text.to_owned() })
+        self.try_set(conditions, text.trim())
+            .ok_or_else(|| InvalidValue { setting: self, text: text.to_owned() })
     }
 
     /// Returns the setting's value, as [`set`](Self::set) accepts it.
@@ -269,7 +274,9 @@ fn parse_limiter(text: &str) -> Option<LimiterConfig> {
     match text.split(':').collect::<Vec<_>>()[..] {
         ["unlimited"] => Some(LimiterConfig::Unlimited),
         ["bucket", capacity, refill] => Some(token_bucket(capacity.parse().ok()?, refill.parse().ok()?)),
-        ["window", tokens, period] => Some(fixed_window(tokens.parse().ok()?, parse_whole_time(period, WINDOWS)?)),
+        ["window", tokens, period] => {
+            Some(fixed_window(tokens.parse().ok()?, parse_whole_time(period, WINDOWS)?))
+        }
         _ => None,
     }
 }
@@ -278,6 +285,8 @@ fn format_limiter(limiter: LimiterConfig) -> String {
     match limiter {
         LimiterConfig::Unlimited => "unlimited".into(),
         LimiterConfig::Bucket { capacity, refill_per_s, .. } => format!("bucket:{capacity}:{refill_per_s}"),
-        LimiterConfig::Window { tokens, period_us, .. } => format!("window:{tokens}:{}", format_time(period_us)),
+        LimiterConfig::Window { tokens, period_us, .. } => {
+            format!("window:{tokens}:{}", format_time(period_us))
+        }
     }
 }

@@ -35,6 +35,8 @@ pub struct Write {
 pub struct Spread {
     /// Seed of the run.
     pub seed: u64,
+    /// Time of the write, in microseconds since the start of the run.
+    pub written_at_us: u64,
     /// Whether the run finished. Otherwise the counts cover the time until it was abandoned.
     pub is_finished: bool,
     /// Number of nodes that were running at the end.
@@ -77,13 +79,15 @@ pub fn follow(scenario: Scenario, write: &Write) -> Result<Spread, ScenarioError
     let mut sim = Sim::new(scenario)?;
     sim.keep_trace(0);
     sim.set_hashing(false);
+    let mut spread =
+        Spread { seed: sim.scenario().seed, written_at_us: write.at_us.as_micros(), ..Spread::default() };
     let Some(before) = run_until_write(&mut sim, write) else {
-        return Ok(Spread { seed: sim.scenario().seed, running: sim.up(), ..Spread::default() });
+        return Ok(Spread { running: sim.up(), ..spread });
     };
     // Later writes must not displace this one.
     sim.keep_watches(u32::MAX);
     let mut detection = Detection::new(&sim);
-    let mut spread = run_until_finished(&mut sim, before, &mut detection);
+    run_until_finished(&mut sim, before, &mut detection, &mut spread);
     spread.detection_us = detection.run_until_complete(&mut sim).map(Duration::as_micros);
     Ok(spread)
 }
@@ -97,18 +101,18 @@ fn run_until_write(sim: &mut Sim, write: &Write) -> Option<Traffic> {
     while sim.next_at()? == at {
         let before = Traffic::sent_so_far(sim);
         sim.step();
-        if sim.latest().is_some_and(|made| made.at == at && made.node == write.node && made.key == write.key) {
+        if sim.latest().is_some_and(|made| made.at == at && made.node == write.node && made.key == write.key)
+        {
             return Some(before);
         }
     }
     None
 }
 
-fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection) -> Spread {
+fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection, spread: &mut Spread) {
     let tuning = sim.tuning();
     let last_act = sim.scenario().acts.iter().map(|timed| timed.at_us).max().unwrap_or_default();
     let check_every = Duration::from_micros((sim.scenario().network.latency.median().as_micros() / 4).max(1));
-    let mut spread = Spread { seed: sim.scenario().seed, ..Spread::default() };
     let mut all_informed_at = None;
     let mut check_at = sim.now();
     loop {
@@ -121,7 +125,8 @@ fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection)
             spread.is_finished = is_finished(sim, all_informed_at);
             check_at = sim.now() + check_every;
         }
-        if spread.is_finished || sim.next_at().is_none_or(|at| at > Instant::ZERO + last_act + patience(sim)) {
+        if spread.is_finished || sim.next_at().is_none_or(|at| at > Instant::ZERO + last_act + patience(sim))
+        {
             break;
         }
         sim.step();
@@ -135,7 +140,6 @@ fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection)
     if tuning.strategy == Strategy::Random {
         spread.rounds = spread.all_informed_us.map(|us| us.div_ceil(tuning.interval_us.as_micros()));
     }
-    spread
 }
 
 fn followed(sim: &Sim) -> &Watch {
@@ -151,7 +155,7 @@ fn patience(sim: &Sim) -> Duration {
 fn is_finished(sim: &Sim, all_informed_at: Option<Instant>) -> bool {
     if sim.scenario().interest > 0 {
         let has_later_acts = sim.scenario().acts.iter().any(|timed| Instant::ZERO + timed.at_us > sim.now());
-        return !has_later_acts && sim.interested() == 0 && !sim.has_pending_data();
+        return !has_later_acts && sim.has_rumor_died_out();
     }
     let Some(all_informed_at) = all_informed_at else { return false };
     // A summary or digest from before that time may describe a node that lacked the write, and can still trigger a delta.
@@ -178,7 +182,8 @@ impl Spread {
         self.running = sim.up();
         self.informed = watch.informed();
         self.hops_max = watch.hops_max();
-        self.arrivals_us = watch.iter().flatten().map(|delivery| delivery.at.since(watch.at).as_micros()).collect();
+        self.arrivals_us =
+            watch.iter().flatten().map(|delivery| delivery.at.since(watch.at).as_micros()).collect();
         sort(&mut self.arrivals_us);
     }
 }
@@ -225,7 +230,13 @@ impl Detection {
             Act::Halt { node } if Instant::ZERO + timed.at_us == sim.now() => Some(node),
             _ => None,
         });
-        Self { halted: halted.collect(), halted_at: sim.now(), observer: 0, next_halted: 0, completed_at: None }
+        Self {
+            halted: halted.collect(),
+            halted_at: sim.now(),
+            observer: 0,
+            next_halted: 0,
+            completed_at: None,
+        }
     }
 
     fn update(&mut self, sim: &Sim) {

@@ -516,6 +516,12 @@ impl Sim {
         self.running_engines().filter(|engine| engine.is_interested()).count() as u32
     }
 
+    /// Returns `true` if nodes can lose interest, none is interested, and no write is on its way.
+    pub fn has_rumor_died_out(&self) -> bool {
+        let is_interested = |engine: &Engine<Store>| !engine.is_mongering() || engine.is_interested();
+        self.scenario.interest > 0 && !self.running_engines().any(is_interested) && !self.has_pending_data()
+    }
+
     fn running_engines(&self) -> impl Iterator<Item = &Engine<Store>> {
         self.hosts.iter().filter_map(|host| host.engine.as_ref())
     }

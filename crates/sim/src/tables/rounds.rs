@@ -66,8 +66,13 @@ pub(super) fn rumor_mongering_table() -> Table {
 
 fn rumor_mongering_row(interest: u32) -> Row {
     Box::new(move || {
-        let conditions =
-            Conditions { nodes: 1_000, strategy: Strategy::Random, mode: Mode::Push, interest, ..Conditions::default() };
+        let conditions = Conditions {
+            nodes: 1_000,
+            strategy: Strategy::Random,
+            mode: Mode::Push,
+            interest,
+            ..Conditions::default()
+        };
         let spreads = run_seeds(&conditions, 20);
         vec![
             interest.to_string(),
@@ -88,5 +93,6 @@ fn format_mean(measure: Measure, spreads: &[Spread], decimals: usize) -> String 
 }
 
 fn format_theory(measure: Measure, conditions: &Conditions, decimals: usize) -> String {
-    prediction(measure, conditions).map_or_else(|| "–".into(), |theory| format!("{:.decimals$}", theory.value))
+    prediction(measure, conditions)
+        .map_or_else(|| "–".into(), |theory| format!("{:.decimals$}", theory.value))
 }

@@ -1,7 +1,8 @@
 use crate::support::cases;
 use rumormill_core::{Cause, Duration, MessageKind, Mode, Strategy};
 use rumormill_sim::experiment::{
-    Conditions, Experiment, ExperimentError, Fault, Measure, Setting, Spread, csv_heading, csv_row, json_line, prediction,
+    Conditions, Experiment, ExperimentError, Fault, Measure, Setting, Spread, csv_heading, csv_row,
+    json_line, prediction,
 };
 use rumormill_sim::{Act, Scenario, ScenarioError, Sim, check, check_until_settled, theory};
 
@@ -36,7 +37,11 @@ fn experiment(lists: &[(Setting, &str)]) -> Result<Experiment, ExperimentError> 
 #[ignore = "second tier"]
 fn hybrid_reaches_a_hundred_nodes_in_two_hops_with_one_message_each() {
     for spread in runs(&Conditions::default(), 20) {
-        assert_eq!((spread.informed, spread.hops_max, spread.traffic.payload_messages), (100, 2, 99), "{spread:?}");
+        assert_eq!(
+            (spread.informed, spread.hops_max, spread.traffic.payload_messages),
+            (100, 2, 99),
+            "{spread:?}"
+        );
     }
 }
 
@@ -62,7 +67,9 @@ fn tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
 fn tree_hops_and_messages_stay_within_theoretical_bounds() {
     for arity in [2, 3, 4, 8] {
         for nodes in [1, 2, 3, 10, 64, 65] {
-            for spread in runs(&Conditions { nodes, arity, strategy: Strategy::Tree, ..Conditions::default() }, 3) {
+            for spread in
+                runs(&Conditions { nodes, arity, strategy: Strategy::Tree, ..Conditions::default() }, 3)
+            {
                 assert_eq!(spread.informed, nodes, "{spread:?}");
                 assert!(Some(spread.hops_max) <= theory::tree_hops(nodes, arity), "{spread:?}");
                 assert!(spread.traffic.payload_messages <= theory::tree_messages(nodes, arity), "{spread:?}");
@@ -87,7 +94,8 @@ fn random_push_rounds_match_theory() {
 #[test]
 #[ignore = "second tier"]
 fn push_pull_beats_push_and_pull_and_matches_theory() {
-    let [push, pull, both] = [Mode::Push, Mode::Pull, Mode::PushPull].map(|mode| mean(Measure::Rounds, &random(100, mode), 10));
+    let [push, pull, both] =
+        [Mode::Push, Mode::Pull, Mode::PushPull].map(|mode| mean(Measure::Rounds, &random(100, mode), 10));
     assert!(both < push, "push {push}, pull {pull}, push-pull {both}");
     assert!(both < pull, "push {push}, pull {pull}, push-pull {both}");
     assert!((both - theory::push_pull_rounds(100)).abs() < 2.0, "{both}");
@@ -125,7 +133,10 @@ fn only_a_new_write_revives_a_dead_rumor() {
     sim.run_to_end();
     let informed = sim.informed();
     assert!(informed < 40);
-    assert_eq!(sim.iter().filter(|node| node.engine.is_some_and(|engine| engine.has_lost_interest())).count(), informed as usize);
+    assert_eq!(
+        sim.iter().filter(|node| node.engine.is_some_and(|engine| engine.has_lost_interest())).count(),
+        informed as usize
+    );
     let ignorant = (0..40).find(|node| !sim.has_latest(*node)).expect("the rumor has died out");
     let faults = [
         Act::Crash { node: ignorant },
@@ -159,7 +170,8 @@ fn mongering_run_is_checked_without_convergence() {
 #[test]
 #[ignore = "second tier"]
 fn faults_speed_up_random_gossip_only_through_extra_exchanges() {
-    let time = |conditions: &Conditions, fault| mean(Measure::Time, &Conditions { fault, ..conditions.clone() }, 10);
+    let time =
+        |conditions: &Conditions, fault| mean(Measure::Time, &Conditions { fault, ..conditions.clone() }, 10);
     let plain = random(50, Mode::Push);
     let control = mongering(50, 25);
     assert!(time(&plain, Fault::Crashes) < time(&plain, Fault::None));
@@ -169,7 +181,8 @@ fn faults_speed_up_random_gossip_only_through_extra_exchanges() {
         let (scenario, _) = Conditions { fault, ..plain.clone() }.scenario(1).expect("valid conditions");
         let mut sim = Sim::new(scenario).expect("a valid scenario");
         sim.run_to_end();
-        let extra = [Cause::Reconnect, Cause::Silence].map(|cause| sim.sent(MessageKind::Summary, cause).messages);
+        let extra =
+            [Cause::Reconnect, Cause::Silence].map(|cause| sim.sent(MessageKind::Summary, cause).messages);
         assert_ne!(extra, [0, 0]);
     }
 }
@@ -198,13 +211,18 @@ fn under_loss_tree_misses_nodes_and_hybrid_reaches_all() {
 fn anti_entropy_is_not_free() {
     let spread = random(20, Mode::Push).run(1).expect("valid conditions");
     assert_eq!(spread.traffic.payload_messages, 19);
-    assert!(spread.traffic.other_messages >= 2 * 20 * (spread.rounds.expect("all have the write") - 1), "{spread:?}");
+    assert!(
+        spread.traffic.other_messages >= 2 * 20 * (spread.rounds.expect("all have the write") - 1),
+        "{spread:?}"
+    );
     assert!(spread.traffic.bytes > spread.traffic.added_bytes);
 }
 
 #[test]
 fn silent_failure_takes_seconds_to_detect() {
-    let spread = Conditions { nodes: 12, failed_ppm: 100_000, ..Conditions::default() }.run(1).expect("valid conditions");
+    let spread = Conditions { nodes: 12, failed_ppm: 100_000, ..Conditions::default() }
+        .run(1)
+        .expect("valid conditions");
     assert_eq!((spread.running, spread.informed), (10, 10));
     assert!(spread.detection_us.is_some_and(|us| (3_000_000..30_000_000).contains(&us)), "{spread:?}");
 }
@@ -218,7 +236,10 @@ fn json_keeps_the_released_fields_and_csv_has_the_same() {
     for name in counts.split(' ') {
         assert!(json[name].is_u64(), "{name}");
     }
-    assert_eq!((&json["strategy"], &json["mode"], &json["loss"]), (&"random".into(), &"push".into(), &0.01.into()));
+    assert_eq!(
+        (&json["strategy"], &json["mode"], &json["loss"]),
+        (&"random".into(), &"push".into(), &0.01.into())
+    );
     let rounds = (json["all_informed_ms"].as_f64().expect("all informed") / 1_000.0).ceil() as u64;
     assert_eq!(json["rounds"], rounds);
     let row = csv_row(&conditions, &spread);
@@ -231,7 +252,12 @@ fn json_keeps_the_released_fields_and_csv_has_the_same() {
 
 #[test]
 fn run_that_never_finishes_is_counted() {
-    let lost = Conditions { nodes: 5, loss_ppm: 1_000_000, interval_us: Duration::from_millis(100), ..Conditions::default() };
+    let lost = Conditions {
+        nodes: 5,
+        loss_ppm: 1_000_000,
+        interval_us: Duration::from_millis(100),
+        ..Conditions::default()
+    };
     let finished = Conditions { nodes: 5, ..Conditions::default() }.run(2).expect("valid conditions");
     for strategy in [Strategy::Tree, Strategy::Random, Strategy::Hybrid, Strategy::Plumtree] {
         let spread = Conditions { strategy, ..lost.clone() }.run(1).expect("valid conditions");
@@ -269,7 +295,12 @@ fn theory_needs_its_assumptions() {
 fn experiment_lists_its_points_line_by_line() {
     let lists = [(Setting::Loss, "0, 0.1,10%"), (Setting::Latency, "1.5s"), (Setting::Nodes, "5,3")];
     let experiment = experiment(&lists).expect("a valid experiment");
-    let points: Vec<_> = experiment.points().expect("valid points").iter().map(|point| (point.loss_ppm, point.nodes)).collect();
+    let points: Vec<_> = experiment
+        .points()
+        .expect("valid points")
+        .iter()
+        .map(|point| (point.loss_ppm, point.nodes))
+        .collect();
     assert_eq!(points, [(0, 5), (100_000, 5), (0, 3), (100_000, 3)]);
     assert_eq!(
         experiment.command(Measure::Time),
@@ -286,5 +317,8 @@ fn invalid_experiment_names_its_cause() {
     assert!(error(&[(Setting::Loss, "10")]).contains("0% to 100%"));
     assert!(error(&[(Setting::Loss, "NaN")]).contains("0% to 100%"));
     assert!(error(&[(Setting::Interest, "1,2")]).contains("strategy random and the mode push"));
-    assert!(error(&[(Setting::Nodes, "2,3"), (Setting::Arity, "2,3"), (Setting::Fanout, "2,3")]).contains("give fanout a single"));
+    assert!(
+        error(&[(Setting::Nodes, "2,3"), (Setting::Arity, "2,3"), (Setting::Fanout, "2,3")])
+            .contains("give fanout a single")
+    );
 }

@@ -1,4 +1,5 @@
 use super::{free_ports, rumormill, succeeds, text};
+use rumormill_sim::experiment::{Experiment, Measure, Setting, csv_heading, csv_row};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -50,6 +51,41 @@ fn sim_spread_reports_reproducible_runs() {
     assert_eq!(succeeds(&arguments), printed, "the same seeds give the same results");
     let table = succeeds(&arguments[..arguments.len() - 1]);
     assert!(table.contains("the change reached all nodes in 4 of 4 runs"), "{table}");
+}
+
+/// The page builds its CSV file from the same functions, and shows this command.
+#[test]
+fn sim_spread_prints_the_figures_of_its_experiment() {
+    let mut experiment = Experiment::default();
+    experiment.runs = 3;
+    for (setting, list) in [
+        (Setting::Mode, "push,pull"),
+        (Setting::Nodes, "9,4"),
+        (Setting::Strategy, "random"),
+        (Setting::Loss, "2.5%"),
+    ] {
+        experiment.set(setting, list).expect("valid values");
+    }
+    let mut csv = csv_heading();
+    let mut means = Vec::new();
+    for point in experiment.points().expect("valid points") {
+        let spreads: Vec<_> =
+            experiment.seeds().map(|seed| point.run(seed).expect("valid conditions")).collect();
+        csv.extend(spreads.iter().map(|spread| csv_row(&point, spread)));
+        means.push(format!(
+            "{:.1}",
+            spreads.iter().filter_map(|spread| spread.rounds).sum::<u64>() as f64 / 3.0
+        ));
+    }
+    let command = experiment.command(Measure::Rounds);
+    let arguments: Vec<&str> = command.split(' ').skip(1).collect();
+    assert_eq!(succeeds(&[&arguments[..], &["--csv"]].concat()), csv);
+    let table = succeeds(&arguments);
+    let printed: Vec<&str> =
+        table.lines().skip(1).take(4).filter_map(|row| row.split_whitespace().nth(2)).collect();
+    assert_eq!(printed, means, "{table}");
+    assert!(table.contains("extra exchange"), "{table}");
+    assert!(table.contains("TCP resends"), "{table}");
 }
 
 /// A scenario that fails by design: a counter's tombstone is garbage-collected before the partitioned node

@@ -61,6 +61,8 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     fails(&["incr", "hits", "many"], 2, &["many", "must be a whole number"]);
     fails(&["sim", "spread", "--loss", "1.5"], 2, &["--loss", "0 to 1"]);
     fails(&["sim", "spread", "--fanout", "100"], 2, &["fanout must be 0 to 64"]);
+    fails(&["sim", "spread", "--interest", "1,2"], 2, &["strategy random and the mode push"]);
+    fails(&["sim", "spread", "--measure", "detection"], 2, &["share of failed nodes"]);
     fails(&["sim", "spread", "--runs", "0"], 2, &["--runs"]);
     fails(&["status", "--log", "rumormill=shout"], 2, &["--log"]);
 }

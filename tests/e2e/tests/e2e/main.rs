@@ -3,8 +3,8 @@
 
 /// Loading of the bundle.
 mod bundle;
-/// The Compare view.
-mod compare;
+/// The page Experiments.
+mod experiments;
 /// Identical simulation results in the browser and natively.
 mod determinism;
 /// Cross-origin access to a node.

@@ -42,16 +42,15 @@ async fn simulator() {
 }
 
 #[tokio::test]
-async fn compare() {
-    let (browser, _server) = open_at("#/lab?view=ring", Viewport::DESKTOP).await;
-    browser.click("[data-testid=to-compare]").await;
-    let is_done = "const { done, all } = document.querySelector('[data-testid=compare]')?.dataset ?? {};
+async fn experiments() {
+    let (browser, _server) = open_at("#/experiments", Viewport::DESKTOP).await;
+    let is_done = "const { done, all } = document.querySelector('[data-testid=experiments]')?.dataset ?? {};
         return +all > 0 && done === all";
     until("all runs to finish", 3 * LIMIT, async || {
         (browser.script(is_done, vec![]).await == true).then_some(())
     })
     .await;
-    save_page(&browser, "compare").await;
+    save_page(&browser, "experiments").await;
 }
 
 #[tokio::test]

@@ -50,7 +50,9 @@ impl Form {
             return Self::parse(&query.ok_or("Its cluster is damaged or invalid.")?);
         }
         let prepared = match value(query, "question") {
-            Some(name) => questions::find(name).ok_or_else(|| format!("There is no question “{name}”."))?.query,
+            Some(name) => {
+                questions::find(name).ok_or_else(|| format!("There is no question “{name}”."))?.query
+            }
             None => "",
         };
         let mut measure = Measure::Time;
@@ -63,7 +65,9 @@ impl Form {
             let text = decode(text);
             match (name, Setting::named(name)) {
                 ("question", _) => {}
-                ("measure", _) => measure = Measure::named(&text).ok_or_else(|| format!("There is no measure “{text}”."))?,
+                ("measure", _) => {
+                    measure = Measure::named(&text).ok_or_else(|| format!("There is no measure “{text}”."))?
+                }
                 ("seed", _) => seed = text,
                 ("runs", _) => runs = text,
                 (_, None) => return Err(format!("There is no setting “{name}”.")),
@@ -89,7 +93,9 @@ impl Form {
 
     /// Returns the value or the values of a setting.
     pub fn text(&self, setting: Setting) -> &str {
-        self.axes().find(|(varied, _)| *varied == setting).map_or(&self.cluster[setting as usize], |(_, values)| values)
+        self.axes()
+            .find(|(varied, _)| *varied == setting)
+            .map_or(&self.cluster[setting as usize], |(_, values)| values)
     }
 
     pub fn axes(&self) -> impl Iterator<Item = &(Setting, String)> {
@@ -104,7 +110,9 @@ impl Form {
     pub fn edit(&mut self, edit: Edit) {
         match edit {
             Edit::Measure(measure) => self.choose_measure(measure),
-            Edit::Against(setting) | Edit::Lines(Some(setting)) if self.constants().all(|other| other != setting) => {
+            Edit::Against(setting) | Edit::Lines(Some(setting))
+                if self.constants().all(|other| other != setting) =>
+            {
                 let is_swap = (setting == self.against.0) == matches!(edit, Edit::Lines(_));
                 if let (true, Some(lines)) = (is_swap, &mut self.lines) {
                     std::mem::swap(&mut self.against, lines);
@@ -127,7 +135,9 @@ impl Form {
         self.measure = measure;
         match measure {
             Measure::Rounds => self.set_constant(Setting::Strategy, "random"),
-            Measure::Detection if self.text(Setting::Failed) == "0%" => self.set_constant(Setting::Failed, "1%"),
+            Measure::Detection if self.text(Setting::Failed) == "0%" => {
+                self.set_constant(Setting::Failed, "1%")
+            }
             _ => {}
         }
     }
@@ -140,7 +150,9 @@ impl Form {
                 self.set_constant(Setting::Strategy, "random");
                 self.set_constant(Setting::Mode, "push");
             }
-            Setting::Strategy | Setting::Arity if self.measure == Measure::Rounds => self.measure = Measure::Time,
+            Setting::Strategy | Setting::Arity if self.measure == Measure::Rounds => {
+                self.measure = Measure::Time
+            }
             _ => {}
         }
         if setting == Setting::Arity {

@@ -28,7 +28,11 @@ pub fn unfinished_runs(study: &Study, lines: &[Line<'_>]) -> Option<String> {
         _ => "never reached all nodes",
     };
     let runs = counted(count as usize, "run", "runs");
-    (count > 0).then(|| format!("{runs} {failure}. Their points show the mean of the other runs, or a cross if there is none."))
+    (count > 0).then(|| {
+        format!(
+            "{runs} {failure}. Their points show the mean of the other runs, or a cross if there is none."
+        )
+    })
 }
 
 /// Compares the smallest and the largest value of the axis that have a mean.
@@ -60,9 +64,11 @@ fn lowest_value(study: &Study, line: &Line<'_>) -> Option<String> {
         return None;
     }
     let reliable = line.dots.iter().filter(|dot| dot.unfinished() == 0);
-    let means: Vec<_> = reliable.filter_map(|dot| Some((value(study.against(), dot.conditions), dot.mean()?))).collect();
+    let means: Vec<_> =
+        reliable.filter_map(|dot| Some((value(study.against(), dot.conditions), dot.mean()?))).collect();
     let Some((names, mean)) = lowest(study.measure, &means) else { return too_few_finish(line) };
-    let proviso = if line.dots.iter().any(|dot| dot.unfinished() > 0) { ", of those that always finish" } else { "" };
+    let proviso =
+        if line.dots.iter().any(|dot| dot.unfinished() > 0) { ", of those that always finish" } else { "" };
     Some(format!("the {} is lowest with {names}{proviso}: {mean}", subject(study.measure)))
 }
 
@@ -76,7 +82,9 @@ fn best_line(study: &Study, lines: &[Line<'_>]) -> Option<String> {
         Some((line.name.clone(), means.sum::<Option<f64>>()? / line.dots.len() as f64))
     };
     let means: Vec<_> = lines.iter().filter_map(overall).collect();
-    let Some((names, mean)) = lowest(study.measure, &means) else { return Some("No row finishes in every run".to_owned()) };
+    let Some((names, mean)) = lowest(study.measure, &means) else {
+        return Some("No row finishes in every run".to_owned());
+    };
     let proviso = if means.len() < lines.len() { ", of the rows that always finish" } else { "" };
     Some(format!("The {} is lowest with {names}{proviso}: {mean} on average", subject(study.measure)))
 }
@@ -84,7 +92,11 @@ fn best_line(study: &Study, lines: &[Line<'_>]) -> Option<String> {
 /// Returns the lowest mean as text, and all names whose means read the same.
 fn lowest(measure: Measure, means: &[(String, f64)]) -> Option<(String, String)> {
     let mean = figure(measure, means.iter().map(|(_, mean)| *mean).reduce(f64::min)?);
-    let names: Vec<&str> = means.iter().filter(|(_, other)| figure(measure, *other) == mean).map(|(name, _)| &name[..]).collect();
+    let names: Vec<&str> = means
+        .iter()
+        .filter(|(_, other)| figure(measure, *other) == mean)
+        .map(|(name, _)| &name[..])
+        .collect();
     Some((listed(&names).to_lowercase(), mean))
 }
 

@@ -69,7 +69,8 @@ pub fn strategies_for(setup: &Setup) -> Option<String> {
         fault: Fault::Loss(if scenario.network.loss_ppm > 0 { scenario.network.loss_ppm } else { 100_000 }),
         ..Conditions::default()
     };
-    let mut query = format!("question=strategy&fault=none,{},crashes,partition", Setting::Fault.text(&conditions));
+    let mut query =
+        format!("question=strategy&fault=none,{},crashes,partition", Setting::Fault.text(&conditions));
     use Setting::{Arity, Fanout, Interval, Latency, Limiter, Nodes, Variation};
     for setting in [Nodes, Fanout, Arity, Interval, Latency, Variation, Limiter] {
         query += &format!("&{}={}", setting.name(), setting.text(&conditions));

@@ -40,7 +40,11 @@ pub fn lines<'a>(study: &'a Study, queue: &'a Queue) -> Vec<Line<'a>> {
     let dot = |point: usize| {
         let conditions = &study.points[point];
         let spreads = queue.spreads(point);
-        let summary = if study.measure.obstacle(conditions).is_none() { study.measure.summarise(&spreads) } else { None };
+        let summary = if study.measure.obstacle(conditions).is_none() {
+            study.measure.summarise(&spreads)
+        } else {
+            None
+        };
         Dot { point, conditions, spreads, summary, theory: experiment::prediction(study.measure, conditions) }
     };
     let line = |first: usize| Line {

@@ -39,7 +39,11 @@ impl Scale {
         if !is_wide(smallest, largest) {
             return Self::from_zero(values);
         }
-        Self { start: power_of_ten_below(smallest), end: 10.0 * power_of_ten_below(largest * 0.999), step: None }
+        Self {
+            start: power_of_ten_below(smallest),
+            end: 10.0 * power_of_ten_below(largest * 0.999),
+            step: None,
+        }
     }
 
     pub fn position(self, value: f64) -> f64 {

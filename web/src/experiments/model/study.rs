@@ -49,7 +49,9 @@ impl Study {
         for (count, (setting, values)) in (1..).zip(form.axes()) {
             experiment.set(*setting, values)?;
             if experiment.axes().len() < count {
-                return Err(format!("{} needs at least two values, separated by commas", setting.name()).into());
+                return Err(
+                    format!("{} needs at least two values, separated by commas", setting.name()).into()
+                );
             }
         }
         for setting in form.constants() {
@@ -65,7 +67,9 @@ impl Study {
         let study = Self { experiment, measure: form.measure, points };
         match study.exceeded_limit() {
             Some(limit) => Err(Refusal {
-                reason: format!("This page is limited to {limit}. The command has no such limit, and uses all cores."),
+                reason: format!(
+                    "This page is limited to {limit}. The command has no such limit, and uses all cores."
+                ),
                 command: Some(study.command()),
             }),
             None => Ok(study),
@@ -96,7 +100,8 @@ impl Study {
 
     /// Returns the query of the link that reproduces the study.
     pub fn query(&self) -> String {
-        let parameters = self.experiment.parameters().into_iter().map(|(name, value)| format!("&{name}={value}"));
+        let parameters =
+            self.experiment.parameters().into_iter().map(|(name, value)| format!("&{name}={value}"));
         format!("measure={}{}", self.measure.name(), parameters.collect::<String>()).replace('%', "%25")
     }
 
@@ -111,7 +116,9 @@ impl Study {
         let (scenario, write) = self.points[point].scenario(seed).ok()?;
         let script = scenario.acts.iter().map(|timed| {
             let operation = match &timed.act {
-                Act::Set { node, key, value } => Operation::Write { node: *node, key: key.clone(), value: value.to_string() },
+                Act::Set { node, key, value } => {
+                    Operation::Write { node: *node, key: key.clone(), value: value.to_string() }
+                }
                 Act::Halt { node } => Operation::Halt(*node),
                 Act::Crash { node } => Operation::Crash(*node),
                 Act::Partition { groups } => Operation::Cut(groups.last()?.clone()),
@@ -130,7 +137,8 @@ impl Study {
     }
 
     fn exceeded_limit(&self) -> Option<String> {
-        let has_too_many_values = self.experiment.axes().iter().zip(VALUES_MAX).any(|(axis, most)| axis.values.len() > most);
+        let has_too_many_values =
+            self.experiment.axes().iter().zip(VALUES_MAX).any(|(axis, most)| axis.values.len() > most);
         if self.points.iter().any(|point| point.nodes > ORDINARY_NODES_MAX) {
             Some(nodes(ORDINARY_NODES_MAX))
         } else if has_too_many_values {

@@ -45,7 +45,10 @@ fn chart_shows_the_means_of_the_csv_file() {
     let queue = finished(&study);
     let text = csv(&study, &queue);
     let mut rows = text.lines().map(|row| row.split(',').collect::<Vec<_>>());
-    let column = rows.next().and_then(|names| names.iter().position(|name| *name == "all_informed_ms")).expect("a heading");
+    let column = rows
+        .next()
+        .and_then(|names| names.iter().position(|name| *name == "all_informed_ms"))
+        .expect("a heading");
     let values: Vec<f64> = rows.map(|row| row[column].parse().expect("a number")).collect();
     let lines = lines(&study, &queue);
     assert_eq!(values.len(), 12);
@@ -73,18 +76,26 @@ fn simulator_plays_the_run_of_a_point() {
             let start = SimCommand::Start { run: 1, scenario, script: handoff.script, is_seekable: false };
             worker.execute(Request::new(start, ReportOptions::default()));
             let to_us = handoff.from_us + 200_000 + expected.all_informed_us.unwrap_or(20_000_000);
-            let report = worker.execute(Request::new(PlaybackCommand::Seek { to_us }, ReportOptions::default()));
+            let report =
+                worker.execute(Request::new(PlaybackCommand::Seek { to_us }, ReportOptions::default()));
             let Report::Frame(frame) = report else { panic!("{report:?}") };
             let took_us = frame.spread.complete_us.zip(frame.spread.since_us).map(|(end, start)| end - start);
             let shown = (took_us, frame.spread.informed, frame.spread.hops);
-            assert_eq!(shown, (expected.all_informed_us, expected.informed, expected.hops_max), "{conditions:?}");
+            assert_eq!(
+                shown,
+                (expected.all_informed_us, expected.informed, expected.hops_max),
+                "{conditions:?}"
+            );
         }
     }
 }
 
 #[test]
 fn headline_states_the_results() {
-    assert_eq!(answer("measure=messages&nodes=9,3&runs=2"), "From 3 to 9 nodes, the number of messages with the write grows from 2.0 to 8.0");
+    assert_eq!(
+        answer("measure=messages&nodes=9,3&runs=2"),
+        "From 3 to 9 nodes, the number of messages with the write grows from 2.0 to 8.0"
+    );
     assert_eq!(
         answer("measure=hops&arity=2,8&strategy=tree,hybrid&nodes=8&runs=1"),
         "Tree: from arity 2 to 8, the number of hops falls from 3.0 to 1.0"
@@ -109,10 +120,15 @@ fn hybrid_wins_the_grid_and_is_cheapest_with_repair() {
     let queue = finished(&study);
     let lines = lines(&study, &queue);
     assert!(headline(&study, &lines).is_some_and(|text| text.starts_with("The time is lowest with hybrid")));
-    let bytes = |row: usize| Measure::Bytes.summarise(&lines[row].dots[0].spreads)?.figures.map(|figures| figures.mean);
+    let bytes = |row: usize| {
+        Measure::Bytes.summarise(&lines[row].dots[0].spreads)?.figures.map(|figures| figures.mean)
+    };
     assert!(bytes(0) < bytes(2));
     assert!(bytes(0) < bytes(3));
-    assert!(bytes(3) < bytes(0).map(|bytes| 3.0 * bytes), "the warm-up must exclude Plumtree's initial flood");
+    assert!(
+        bytes(3) < bytes(0).map(|bytes| 3.0 * bytes),
+        "the warm-up must exclude Plumtree's initial flood"
+    );
 }
 
 #[test]
@@ -121,10 +137,13 @@ fn link_to_compare_shows_the_grid_of_its_cluster() {
     let grid = study("question=strategy");
     assert_eq!(open("#/compare").map(|form| Study::new(&form)), Ok(Ok(grid.clone())));
     assert_eq!(questions::strategies_for(&Setup::default()).map(|query| study(&query)), Some(grid));
-    let setup = Setup::default().with(Field::Nodes, "77").with(Field::Loss, "2,5").with_limiter(LimiterKind::Window);
+    let setup =
+        Setup::default().with(Field::Nodes, "77").with(Field::Loss, "2,5").with_limiter(LimiterKind::Window);
     let link = format!("#/compare?setup={}", crate::packed::pack(&setup, 10_000).expect("a small setup"));
     let command = Study::new(&open(&link).expect("a valid link")).expect("a valid question").command();
-    for part in ["--fault none,loss:2.5%,crashes,partition --strategy", "--nodes 77", "--limiter window:45:10s"] {
+    for part in
+        ["--fault none,loss:2.5%,crashes,partition --strategy", "--nodes 77", "--limiter window:45:10s"]
+    {
         assert!(command.contains(part), "{command}");
     }
     assert!(open(&link[..40]).is_err_and(|why| why.contains("damaged")));
@@ -135,19 +154,27 @@ fn refusal_names_its_cause_or_advises_the_command() {
     let refusal = |query: &str| Study::new(&Form::parse(query).expect("a valid link")).expect_err(query);
     let large = refusal("nodes=100,2000&runs=2");
     assert!(large.reason.contains("1,000 nodes"));
-    assert_eq!(large.command.as_deref(), Some("rumormill sim spread --nodes 100,2000 --runs 2 --measure time"));
+    assert_eq!(
+        large.command.as_deref(),
+        Some("rumormill sim spread --nodes 100,2000 --runs 2 --measure time")
+    );
     assert_eq!(refusal("nodes=5,many").reason, "Nodes must be 1 to 10000, not 'many'.");
     assert!(refusal("nodes=5,5").reason.contains("at least two values"));
     assert!(refusal("nodes=10,1,000").reason.contains("Commas separate"));
     assert!(refusal("nodes=5,6&measure=detection").reason.contains("No node fails"));
-    for query in ["nodes=5", "node=5,6", "question=why", "nodes=5,6&measure=joy", "nodes=5,6&arity=2,3&fanout=1,2"] {
+    for query in
+        ["nodes=5", "node=5,6", "question=why", "nodes=5,6&measure=joy", "nodes=5,6&arity=2,3&fanout=1,2"]
+    {
         assert!(Form::parse(query).is_err(), "{query}");
     }
 }
 
 #[test]
 fn choosing_any_setting_or_measure_gives_a_valid_question() {
-    let edits = Setting::ALL.map(Edit::Against).into_iter().chain(Setting::ALL.map(|setting| Edit::Lines(Some(setting))));
+    let edits = Setting::ALL
+        .map(Edit::Against)
+        .into_iter()
+        .chain(Setting::ALL.map(|setting| Edit::Lines(Some(setting))));
     for question in QUESTIONS {
         for edit in edits.clone().chain(Measure::ALL.map(Edit::Measure)) {
             let mut form = Form::parse(question.query).expect("a valid link");
@@ -163,7 +190,9 @@ fn choosing_any_setting_or_measure_gives_a_valid_question() {
 
 #[test]
 fn axes_have_round_ticks() {
-    let ticks = |measure, scale: Scale| scale.ticks().map(|tick| round_figure(measure, tick)).collect::<Vec<_>>().join(", ");
+    let ticks = |measure, scale: Scale| {
+        scale.ticks().map(|tick| round_figure(measure, tick)).collect::<Vec<_>>().join(", ")
+    };
     assert_eq!(ticks(Measure::Rounds, Scale::from_zero(&[3.0, 17.2])), "0, 5, 10, 15, 20");
     assert_eq!(ticks(Measure::Residue, Scale::from_zero(&[0.23])), "0, 5%, 10%, 15%, 20%, 25%");
     assert_eq!(ticks(Measure::Time, Scale::for_times(&[20.0, 6_500.0])), "10 ms, 100 ms, 1 s, 10 s");

@@ -65,7 +65,9 @@ pub fn value(setting: Setting, conditions: &Conditions) -> String {
         Setting::Loss => format!("{short} loss"),
         Setting::Failed => format!("{short} failed"),
         Setting::Interest => format!("k = {short}"),
-        Setting::WarmUp => crate::format::counted(conditions.warm_up as usize, "warm-up write", "warm-up writes"),
+        Setting::WarmUp => {
+            crate::format::counted(conditions.warm_up as usize, "warm-up write", "warm-up writes")
+        }
         _ => format!("{} {short}", setting_label(setting)),
     }
 }

@@ -96,7 +96,7 @@ mod tests {
             assert!(starts(&sim.dispatch(Action::ConfirmStart)));
             assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
             assert_eq!(sim.memory_warning(), None);
-            assert_eq!(sim.sweep(), Err(crate::lab::model::state::NoSweep::Large), "the sweep would start further simulations");
+            assert_eq!(sim.script_to_sweep(), None, "the sweep would start further simulations");
             assert!(!starts(&sim.dispatch(Action::StartOver)), "each start needs a confirmation");
         }
     }
@@ -108,7 +108,7 @@ mod tests {
         sim.play_from_first_write();
         assert!(starts(&sim.dispatch(type_nodes("1000"))));
         assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
-        assert!(sim.plan().is_some());
+        assert!(sim.script_to_sweep().is_some());
         assert!(!starts(&sim.dispatch(Action::ConfirmStart)));
     }
 

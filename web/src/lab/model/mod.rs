@@ -11,6 +11,7 @@ pub mod loading;
 pub mod presets;
 mod large_run;
 pub mod state;
+pub mod sweep;
 pub(crate) mod setup_history;
 #[cfg(test)]
 mod viewer_tests;

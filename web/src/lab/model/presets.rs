@@ -1,7 +1,6 @@
 //! Presets: predefined simulations that each demonstrate one concept. Each has cluster settings, a script of
 //! timed operations and a description.
 
-use rumormill_sim::latency::Variation;
 use crate::draw::views::ViewKind;
 use crate::protocol::operation::even_zones;
 use crate::protocol::service::CONFIG_KEY;
@@ -9,6 +8,7 @@ use crate::protocol::{Operation, TimedOperation};
 use crate::setup::{Field, LimiterKind, Setup};
 use crate::viewer::model::pace::{REAL_TIME, SLOW, SPEED_DEFAULT};
 use rumormill_core::{Mode, Strategy};
+use rumormill_sim::latency::Variation;
 use std::sync::LazyLock;
 
 #[derive(Clone, Debug, PartialEq)]

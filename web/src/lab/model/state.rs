@@ -5,13 +5,11 @@ use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
 use crate::protocol::operation::is_write;
-use crate::protocol::{Command, Frame, Operation, Point, SimCommand, TimedOperation, WriteLine};
+use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::apply_frame::FrameSink;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Viewer;
-use rumormill_core::Duration;
-use rumormill_sim::experiment::Write;
 
 /// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
 /// preset's write at 0.5 s.
@@ -32,13 +30,6 @@ pub enum LinkNote {
     Partly(String),
     /// The simulation in the shared URL could not be opened. The string gives the reason.
     Refused(String),
-}
-
-/// The reason why the run on the screen cannot be repeated with other seeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoSweep {
-    Large,
-    NoWrite,
 }
 
 /// The Lab's state: a viewer, and the controls of the simulation that it shows.
@@ -189,23 +180,6 @@ impl Simulation {
         self.script.clone()
     }
 
-    /// Returns the write that the views show: the selected one, or else the latest.
-    pub fn shown_write(&self) -> Option<&WriteLine> {
-        let writes = &self.viewer.latest.writes;
-        writes.iter().find(|write| Some(write.number) == self.viewer.selection.write).or(writes.first())
-    }
-
-    /// Returns the run on the screen and its shown write, for repeating it with other seeds.
-    pub fn sweep(&self) -> Result<Point, NoSweep> {
-        if self.is_large() {
-            return Err(NoSweep::Large);
-        }
-        let shown = self.shown_write().ok_or(NoSweep::NoWrite)?;
-        let write = Write { at_us: Duration::from_micros(shown.at_us), node: shown.node, key: shown.key.clone() };
-        let scenario = self.settings.initial.scenario().map_err(|_| NoSweep::NoWrite)?;
-        Ok(Point::Sweep { scenario: Box::new(scenario.with_seed(0)), script: self.script(), write })
-    }
-
     /// Repeats the current run, with the user's operations, under another seed.
     fn open(&mut self, seed: u64) -> Vec<Command> {
         self.settings.setup = self.settings.initial.clone().with(Field::Seed, seed.to_string());
@@ -216,8 +190,11 @@ impl Simulation {
     /// Returns `true` if the node count, the random seed or the interest in the settings panel differs from that of the running
     /// simulation.
     pub fn wants_new_run(&self) -> bool {
-        let (Ok(requested), Some(running)) = (self.settings.setup.scenario(), self.viewer.scenario()) else { return false };
-        let has_other_interest = self.settings.setup.can_lose_interest() && requested.interest != running.interest;
+        let (Ok(requested), Some(running)) = (self.settings.setup.scenario(), self.viewer.scenario()) else {
+            return false;
+        };
+        let has_other_interest =
+            self.settings.setup.can_lose_interest() && requested.interest != running.interest;
         requested.nodes != running.nodes || requested.seed != running.seed || has_other_interest
     }
 

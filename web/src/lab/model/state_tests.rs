@@ -740,3 +740,48 @@ fn another_seed_repeats_the_run_with_the_actions_of_the_user() {
     pair.dispatch(Action::StartOver);
     assert_eq!(pair.sim.script(), presets::all()[0].script);
 }
+
+#[test]
+fn sweep_measures_the_selected_write_of_the_users_run() {
+    let mut pair = Pair::new();
+    pair.play(2);
+    pair.dispatch(Action::Try(QuickAction::Cut));
+    pair.dispatch(Action::Try(QuickAction::Write));
+    pair.play(2);
+    pair.dispatch(Action::Try(QuickAction::Heal));
+    pair.play(8);
+    let seed = pair.sim.viewer.scenario().expect("a run is open").seed;
+    let measure = |sim: &Simulation| {
+        let point = sim
+            .script_to_sweep()
+            .expect("a small run")
+            .point(&sim.write_to_sweep().expect("there are writes"));
+        point.measure(seed).expect("a valid run").all_informed_us
+    };
+    let spread = pair.sim.viewer.latest.spread;
+    let shown_us = spread.complete_us.zip(spread.since_us).map(|(end, start)| end - start);
+    assert!(shown_us > Some(2_000_000), "the write waits for the partition to heal");
+    assert_eq!(measure(&pair.sim), shown_us);
+    pair.sim.viewer.selection.write = Some(1);
+    assert!(measure(&pair.sim).is_some_and(|us| us < 1_000_000), "the preset's write precedes the partition");
+}
+
+#[test]
+fn rumor_dies_out_and_its_nodes_lose_interest() {
+    let mut pair = Pair::new();
+    let edits = [
+        Edit::Strategy(Strategy::Random),
+        Edit::Mode(rumormill_core::Mode::Push),
+        Edit::Type(Field::Interest, "1".into()),
+    ];
+    edits.into_iter().for_each(|edit| pair.dispatch(Action::Edit(edit)));
+    pair.play(40);
+    assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::DiedOut);
+    let Report::Frame(frame) = pair.send(PlaybackCommand::Report.into()) else { panic!("no frame") };
+    assert!(
+        frame
+            .marks
+            .iter()
+            .all(|mark| (mark.state == NodeState::Uninterested) == (mark.write == WriteState::Has))
+    );
+}

@@ -1,6 +1,5 @@
 //! The side panel with the less common simulation settings.
 
-use rumormill_sim::latency::Variation;
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
 use crate::setup::{Edit, Errors, Field, Setup};
@@ -8,6 +7,7 @@ use crate::ui::settings::{Form, fieldset};
 use crate::ui::{Button, ButtonKind, Check, Choice, IconName, Notice, Panel, SelectField, Tone};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::panel::navigation::back;
+use rumormill_sim::latency::Variation;
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]

@@ -28,6 +28,8 @@ pub enum ClusterStatus {
     /// Some nodes lack a write and will not receive it: no message with writes is pending, and the gossip
     /// strategy has no anti-entropy repair.
     Diverged,
+    /// Some nodes lack a write, and all that have it have lost interest.
+    DiedOut,
 }
 
 impl ClusterStatus {
@@ -39,6 +41,7 @@ impl ClusterStatus {
             None => Self::Quiet,
             Some(_) if spread.informed == 0 => Self::Missing,
             Some(_) if all && spread.converged => Self::Converged,
+            Some(_) if spread.has_died_out => Self::DiedOut,
             Some(_) if !spread.pending && !spread.has_anti_entropy => Self::Diverged,
             Some(_) if all => Self::Settling,
             Some(_) => Self::Spreading,
@@ -71,6 +74,8 @@ impl ClusterStatus {
             Self::Converged => format!("Converged, {up} of {up}"),
             Self::Partitioned if spread.since_us.is_none() => "Partitioned".to_owned(),
             Self::Partitioned => format!("Partitioned, {informed} of {up} have the write"),
+            Self::DiedOut if informed == up => "Died out, older write missing".to_owned(),
+            Self::DiedOut => format!("Died out, {informed} of {up}"),
             Self::Diverged if informed == up => "Diverged, older write missing".to_owned(),
             Self::Diverged => format!("Diverged, {informed} of {up}"),
         }
@@ -94,6 +99,7 @@ impl ClusterStatus {
             Self::Partitioned => {
                 "The network is partitioned. No message crosses the partition until it heals."
             }
+            Self::DiedOut => "All nodes with the write have lost interest. Only a new write revives it.",
             Self::Diverged => {
                 "Some nodes are missing a write that is not in flight. The tree strategy may deliver \
                  it late or never."
@@ -106,7 +112,7 @@ impl ClusterStatus {
             Self::Nothing | Self::Held | Self::Starting | Self::Quiet => Tone::Still,
             Self::Spreading | Self::Settling => Tone::Busy,
             Self::Converged => Tone::Good,
-            Self::Partitioned => Tone::Warn,
+            Self::Partitioned | Self::DiedOut => Tone::Warn,
             Self::AllDown | Self::Missing | Self::Diverged => Tone::Bad,
         }
     }

@@ -28,7 +28,7 @@ pub fn help(
             if let Some(introduction) = source.introduction {
                 <p>{ introduction }</p>
             }
-            { legend(true, true) }
+            { legend(true, true, true) }
             { path_legend(PathSymbols { cut: true, slow: true, partition_circles: true, border: true }) }
             <h3>{ "Keyboard shortcuts" }</h3>
             { key_list(&HELP) }

@@ -17,6 +17,7 @@ pub fn state_word(state: NodeState) -> &'static str {
         NodeState::Left => "LEFT",
         NodeState::Paused => "PAUSED",
         NodeState::Absent => "NOT JOINED",
+        NodeState::Uninterested => "LOST INTEREST",
     }
 }
 
@@ -25,7 +26,7 @@ pub fn state_tone(state: NodeState) -> Tone {
         NodeState::Alive => Tone::Good,
         NodeState::Joining => Tone::Busy,
         NodeState::Down => Tone::Bad,
-        NodeState::Left | NodeState::Absent => Tone::Still,
+        NodeState::Left | NodeState::Absent | NodeState::Uninterested => Tone::Still,
         NodeState::Paused => Tone::Warn,
     }
 }

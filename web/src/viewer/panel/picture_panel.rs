@@ -37,6 +37,7 @@ pub struct PicturePanelProps {
     pub fault_symbols: PathSymbols,
     pub uplinks: Uplinks,
     pub has_failing_service: bool,
+    pub can_lose_interest: bool,
     /// Whether the open recording lacks the data to tell if some node has received the highlighted write.
     pub has_unknown: bool,
     /// Whether the nodes' actual states are known. They are not in a recording of real nodes, which contains
@@ -84,7 +85,7 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                 }
                 <div class="legends">
                     if props.view_kind.has_positions() {
-                        { legend(false, props.has_unknown) }
+                        { legend(false, props.has_unknown, props.can_lose_interest) }
                         { role_legend(&props.uplinks, props.has_failing_service) }
                         { path_legend(props.fault_symbols) }
                     } else if props.view_kind == ViewKind::Writes {

@@ -153,6 +153,7 @@ fn band_starts_at_write_below_line() {
         percentiles: [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0],
     });
     let band = Band {
+        since_us: 1_000_000,
         points: points.collect(),
         runs: 9,
         complete_runs: 9,

@@ -80,6 +80,7 @@ impl Mark {
             NodeState::Down => State::Down,
             NodeState::Left | NodeState::Absent => State::Left,
             NodeState::Paused => State::Paused,
+            NodeState::Uninterested => State::Uninterested,
         };
         Node { at, state, write: self.write }
     }

@@ -36,7 +36,9 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let done = || subject.operations.iter().filter(|timed| timed.at_us <= now_us);
     let stops_and_restarts = |of: u32| -> Vec<PhaseChange> {
         let turn = |TimedOperation { at_us, operation }: &TimedOperation| match *operation {
-            Operation::Crash(node) | Operation::Halt(node) if node == of => Some(PhaseChange::new(*at_us, Phase::Down)),
+            Operation::Crash(node) | Operation::Halt(node) if node == of => {
+                Some(PhaseChange::new(*at_us, Phase::Down))
+            }
             Operation::Leave(node) if node == of => Some(PhaseChange::new(*at_us, Phase::Left)),
             Operation::Restart(node) | Operation::RestartWithData(node) if node == of => {
                 Some(PhaseChange::new(*at_us, Phase::Up))

@@ -26,6 +26,8 @@ pub struct BandPoint {
 /// Statistics on how a write propagates, over many simulation runs. Charts show them as a shaded band.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Band {
+    /// The time of the write, in microseconds since the start of the run.
+    pub since_us: u64,
     /// The points of the chart, sorted by time.
     pub points: Vec<BandPoint>,
     pub runs: u32,
@@ -65,9 +67,12 @@ impl Band {
 
 /// Computes the percentiles over `spreads`, or returns `None` if there are none.
 pub fn band(spreads: &[&Spread]) -> Option<Band> {
-    let rank = |spread: &Spread| (spread.running - spread.informed, spread.all_informed_us.unwrap_or(u64::MAX), Reverse(spread.seed));
+    let rank = |spread: &Spread| {
+        (spread.running - spread.informed, spread.all_informed_us.unwrap_or(u64::MAX), Reverse(spread.seed))
+    };
     let worst_run = spreads.iter().max_by_key(|spread| rank(spread))?;
-    let end_us = spreads.iter().filter_map(|spread| spread.arrivals_us.last().copied()).max().unwrap_or(0).max(1);
+    let end_us =
+        spreads.iter().filter_map(|spread| spread.arrivals_us.last().copied()).max().unwrap_or(0).max(1);
     let points = (0..=POINTS).map(|point| {
         let at_us = end_us * point / POINTS;
         let mut covered: Vec<f32> = spreads.iter().map(|spread| covered_at(spread, at_us)).collect();
@@ -77,6 +82,7 @@ pub fn band(spreads: &[&Spread]) -> Option<Band> {
     let mut took: Vec<u64> = spreads.iter().filter_map(|spread| spread.all_informed_us).collect();
     sort(&mut took);
     Some(Band {
+        since_us: worst_run.written_at_us,
         points: points.collect(),
         runs: spreads.len() as u32,
         complete_runs: took.len() as u32,
@@ -85,9 +91,16 @@ pub fn band(spreads: &[&Spread]) -> Option<Band> {
     })
 }
 
+/// Returns the median, or `None` if `values` is empty.
+pub fn median(values: &mut [u64]) -> Option<u64> {
+    sort(values);
+    (!values.is_empty()).then(|| percentile(values, 50))
+}
+
 /// Returns the fraction of nodes that had the write at `at_us`.
 fn covered_at(spread: &Spread, at_us: u64) -> f32 {
-    spread.arrivals_us.partition_point(|arrival_us| *arrival_us <= at_us) as f32 / spread.running.max(1) as f32
+    spread.arrivals_us.partition_point(|arrival_us| *arrival_us <= at_us) as f32
+        / spread.running.max(1) as f32
 }
 
 #[cfg(test)]
@@ -124,5 +137,12 @@ mod tests {
         let band = band(&spreads.each_ref()).expect("at least one run");
         assert_eq!((band.worst_run, band.complete_runs), (WorstRun { seed: 3, took_us: None }, 2));
         assert_eq!(super::band(&[]), None);
+    }
+
+    #[test]
+    fn median_is_an_input_value() {
+        assert_eq!(median(&mut [9, 1, 5]), Some(5));
+        assert_eq!(median(&mut [9, 1]), Some(1));
+        assert_eq!(median(&mut []), None);
     }
 }

@@ -29,7 +29,8 @@ impl Queue {
         // Every point has one run before any has two, and small clusters go first, so that a chart takes shape early.
         let mut order: Vec<usize> = (0..points.len()).collect();
         rumormill_core::sort::sort_by(&mut order, |a, b| points[*a].nodes().cmp(&points[*b].nodes()));
-        let waiting = (0..seeds.len()).flat_map(|seed| order.iter().map(move |point| (*point, seed))).collect();
+        let waiting =
+            (0..seeds.len()).flat_map(|seed| order.iter().map(move |point| (*point, seed))).collect();
         let spreads = vec![vec![None; seeds.len()]; points.len()];
         *self = Self { points, seeds, waiting, running: Vec::new(), spreads };
         true
@@ -65,7 +66,8 @@ impl Queue {
         for (worker, slot) in self.running.iter_mut().enumerate().filter(|(_, slot)| slot.is_none()) {
             let Some((point, seed)) = self.waiting.pop_front() else { break };
             *slot = Some((point, seed));
-            let command = SimCommand::Measure { point: Box::new(self.points[point].clone()), seed: self.seeds[seed] };
+            let command =
+                SimCommand::Measure { point: Box::new(self.points[point].clone()), seed: self.seeds[seed] };
             requests.push((worker, Request::new(command, ReportOptions::default())));
         }
         requests

@@ -141,6 +141,7 @@ impl Recording {
             converged: self.writes().iter().all(|write| self.informed(write) == up),
             pending: false,
             has_anti_entropy: true,
+            has_died_out: false,
             is_partitioned: cluster.is_parted(),
             paths_cut: cluster.paths_cut(),
         }

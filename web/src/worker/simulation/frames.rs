@@ -122,6 +122,7 @@ fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
         Some(engine) => match engine.members().status(view.id) {
             Some(Status::Joining) => NodeState::Joining,
             Some(Status::Leaving | Status::Left) => NodeState::Left,
+            _ if engine.has_lost_interest() => NodeState::Uninterested,
             _ => NodeState::Alive,
         },
     }
@@ -202,6 +203,7 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         converged: sim.is_converged(),
         pending: sim.has_pending_data(),
         has_anti_entropy: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),
+        has_died_out: sim.has_rumor_died_out(),
         is_partitioned: !run.groups.is_empty(),
         paths_cut,
     }

@@ -300,6 +300,19 @@ impl<'a> Explainer<'a> {
         let name = self.name(node);
         let Some(engine) = self.engine(node) else { return String::new() };
         let tuning = engine.config().tuning;
+        if engine.is_mongering() {
+            let interested = self
+                .holders()
+                .filter_map(|holder| self.engine(holder))
+                .filter(|engine| engine.is_interested());
+            return match interested.count() {
+                0 => "None. All nodes with the write have lost interest, until they receive a new write."
+                    .into(),
+                count => format!(
+                    "Only if one of the interested nodes ({count}) selects {name} before it loses interest."
+                ),
+            };
+        }
         if !tuning.strategy.repairs() {
             return "The tree strategy has no anti-entropy, so the write may arrive late or never. Switch to \
                 Hybrid, or repeat the write."

@@ -119,7 +119,10 @@ impl Run {
         match *operation {
             Operation::DeployService => self.service_log = Some(ServiceLog::default()),
             Operation::Leave(node) => self.left[node as usize] = true,
-            Operation::Restart(node) | Operation::RestartWithData(node) | Operation::Crash(node) | Operation::Halt(node) => {
+            Operation::Restart(node)
+            | Operation::RestartWithData(node)
+            | Operation::Crash(node)
+            | Operation::Halt(node) => {
                 self.left[node as usize] = false;
             }
             _ => {}

@@ -15,10 +15,12 @@ pub(crate) struct SimArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Sim {
     /// Measure how a single write spreads through an idle cluster
-    #[command(after_help = "Each LIST is one value. Up to two can be several, separated by commas.\n\nExamples:\n  \
+    #[command(
+        after_help = "Each LIST is one value. Up to two can be several, separated by commas.\n\nExamples:\n  \
         rumormill sim spread --nodes 1000 --strategy tree --latency 50ms\n  \
         rumormill sim spread --strategy random --nodes 10,100 --mode push,pull --runs 20 --measure rounds\n  \
-        rumormill sim spread --loss 0,10%,20% --strategy hybrid,plumtree --warm-up 3 --runs 10 --csv")]
+        rumormill sim spread --loss 0,10%,20% --strategy hybrid,plumtree --warm-up 3 --runs 10 --csv"
+    )]
     Spread(SpreadArgs),
     /// Run a scenario with all checkers, for one or more seeds
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]

@@ -46,7 +46,8 @@ impl RunTable {
     /// Adds a run, and returns its row.
     pub(super) fn add(&mut self, spread: Spread) -> String {
         let count = |count: Option<u64>| count.map_or_else(|| "-".to_owned(), |count| count.to_string());
-        let time = |measure: Measure| measure.of(&spread).map_or_else(|| "-".to_owned(), |ms| format!("{ms:.1} ms"));
+        let time =
+            |measure: Measure| measure.of(&spread).map_or_else(|| "-".to_owned(), |ms| format!("{ms:.1} ms"));
         let cells = [
             spread.seed.to_string(),
             format!("{}/{}", spread.informed, spread.running),
@@ -65,8 +66,10 @@ impl RunTable {
     }
 
     pub(super) fn footer(&self, points: &[Conditions]) -> String {
-        let complete: Vec<&Spread> = self.spreads.iter().filter(|spread| spread.all_informed_us.is_some()).collect();
-        let mut text = format!("\nthe change reached all nodes in {} of {} runs", complete.len(), self.spreads.len());
+        let complete: Vec<&Spread> =
+            self.spreads.iter().filter(|spread| spread.all_informed_us.is_some()).collect();
+        let mut text =
+            format!("\nthe change reached all nodes in {} of {} runs", complete.len(), self.spreads.len());
         let median = |value: fn(&Spread) -> u64| {
             let mut values: Vec<u64> = complete.iter().map(|spread| value(spread)).collect();
             values.sort_unstable();
@@ -75,7 +78,8 @@ impl RunTable {
         if let Some(hops) = complete.iter().map(|spread| spread.hops_max).max() {
             let after = median(|spread| spread.all_informed_us.unwrap_or_default()) as f64 / 1e3;
             let messages = median(|spread| spread.traffic.payload_messages);
-            text += &format!("; median {after:.1} ms and {messages} messages until quiet; at most {hops} hops");
+            text +=
+                &format!("; median {after:.1} ms and {messages} messages until quiet; at most {hops} hops");
         }
         text += "\nMESSAGES and UNTIL QUIET count the messages with the write, and BYTES the traffic that it adds.\n";
         text + &format_caveats(&[Measure::Bytes], points)
@@ -94,7 +98,11 @@ impl PointTable {
             widths.push(axis.values.iter().map(String::len).fold(axis.setting.name().len(), usize::max));
         }
         let details = if chosen.is_some() { &["5%", "95%", "THEORY"][..] } else { &[] };
-        for heading in measures.iter().map(|measure| measure_heading(*measure)).chain(details.iter().map(|&name| name.into())) {
+        for heading in measures
+            .iter()
+            .map(|measure| measure_heading(*measure))
+            .chain(details.iter().map(|&name| name.into()))
+        {
             widths.push(heading.len().max(MEAN_WIDTH));
             headings.push(heading);
         }
@@ -124,14 +132,20 @@ impl PointTable {
         let spreads: Vec<&Spread> = spreads.iter().collect();
         let mut cells: Vec<String> = self.settings.iter().map(|setting| setting.text(conditions)).collect();
         for &measure in &self.measures {
-            let summary = if measure.obstacle(conditions).is_none() { measure.summarise(&spreads) } else { None };
+            let summary =
+                if measure.obstacle(conditions).is_none() { measure.summarise(&spreads) } else { None };
             self.has_unfinished_runs |= summary.is_some_and(|summary| summary.unfinished > 0);
             cells.push(summary.map_or_else(|| "-".to_owned(), |summary| format_mean(measure, summary)));
             if self.has_details {
                 let figures = summary.and_then(|summary| summary.figures);
                 let theory = experiment::prediction(measure, conditions).map(|theory| theory.value);
-                let details = [figures.map(|figures| figures.low), figures.map(|figures| figures.high), theory];
-                cells.extend(details.map(|value| value.map_or_else(|| "-".to_owned(), |value| format_value(measure, value))));
+                let details =
+                    [figures.map(|figures| figures.low), figures.map(|figures| figures.high), theory];
+                cells.extend(
+                    details.map(|value| {
+                        value.map_or_else(|| "-".to_owned(), |value| format_value(measure, value))
+                    }),
+                );
             }
         }
         self.format_row(&cells)

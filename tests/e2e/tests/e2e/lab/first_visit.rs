@@ -82,9 +82,9 @@ async fn new_user_can_navigate_by_visible_text() {
         press(&browser, "Close").await;
 
         if viewport.mobile {
-            // Another test covers the Compare view on a desktop.
+            // Another test covers the grid on a desktop.
             press(&browser, "Compare strategies").await;
-            read(&browser, "Use ").await;
+            read(&browser, "The time is lowest with").await;
             browser.screenshot(&format!("{name}-6-compared")).await;
         }
         browser.assert_quiet_console().await;

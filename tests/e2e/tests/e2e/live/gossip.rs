@@ -240,7 +240,8 @@ async fn demo_in_the_tab_shows_results_without_motion_and_both_sides_of_a_split(
     browser.viewport(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
     browser.open(&server.url()).await;
     browser.script(RECORD, vec![]).await;
-    click(&browser, "place-demo").await;
+    click(&browser, "more").await;
+    click(&browser, "more-demo").await;
     open_tab(&browser, "gossip").await;
     wait_for_result(&browser, &["All 5 nodes in"]).await;
     assert_eq!(count(&browser, "[data-testid=stage-node][data-from]").await, 4);

@@ -108,18 +108,27 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
     let follow = async |link: &str, content: &str| {
         click(&browser, link).await;
         browser.text(&by_testid(content), |text| !text.is_empty()).await;
-        assert_eq!(texts(&browser, ".places a").await, ["Learn", "Simulator", "Shop", "Live"]);
+        let mut tabs = texts(&browser, ".places a").await;
+        let shop_count = tabs.extract_if(.., |tab| tab == "Shop").count();
+        assert_eq!(tabs, ["Learn", "Simulator", "Experiments", "Live"]);
+        assert_eq!(
+            shop_count,
+            usize::from(matches!(link, "more-demo" | "live-tab-gossip")),
+            "only the shop has its tab"
+        );
     };
     follow("place-lab", "preset").await;
     follow("place-learn", "learn").await;
-    follow("place-demo", "stage").await;
+    click(&browser, "more").await;
+    follow("more-demo", "stage").await;
     click(&browser, "place-start").await;
     follow("start-live", "live-connect").await;
     wait_for_state(&browser, "idle").await;
 
     connect_to(&browser, &address(&cluster, 0)).await;
     wait_for_text(&browser, "stage-detail", &["1 of 1"]).await;
-    follow("place-demo", "stage").await;
+    click(&browser, "more").await;
+    follow("more-demo", "stage").await;
     browser.viewport(Viewport { height: 560, ..Viewport::DESKTOP }).await;
     let content = "document.getElementById('live-content-area')";
     wait_for_script(&browser, &format!("{content}.scrollTop = 50; return {content}.scrollTop"), json!(50))

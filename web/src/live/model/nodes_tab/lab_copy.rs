@@ -1,7 +1,6 @@
 //! Builds a simulation that approximates the observed cluster: the same members, the connected node's
 //! configuration and data, and the measured latency. A real network can behave differently from this model.
 
-use rumormill_sim::latency::Variation;
 use crate::format::counted;
 use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
@@ -13,6 +12,7 @@ use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Kind, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
+use rumormill_sim::latency::Variation;
 
 /// Maximum number of writes used to copy entries into the simulation. More would delay its start.
 const WRITES_MAX: usize = 100;
