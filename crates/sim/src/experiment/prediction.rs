@@ -61,6 +61,9 @@ pub fn caveats(measures: &[Measure], points: &[Conditions]) -> Vec<&'static str>
              carries the write.",
         );
     }
+    if points.iter().any(|point| point.strategy == Strategy::Tree && point.has_faults()) {
+        caveats.push("The tree repairs only when a link breaks, so a missed write arrives late or never.");
+    }
     if points.iter().any(|point| point.effective_loss_ppm() > 0) {
         caveats.push("Message loss drops whole messages, whereas TCP resends a lost packet and so turns loss into delay.");
     }

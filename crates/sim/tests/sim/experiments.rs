@@ -197,12 +197,11 @@ fn plumtree_has_no_redundancy_after_its_first_writes() {
 
 #[test]
 #[ignore = "second tier"]
-fn under_loss_tree_misses_nodes_and_hybrid_reaches_all() {
+fn under_loss_tree_misses_nodes_until_links_break_and_hybrid_reaches_all() {
     let lossy = Conditions { loss_ppm: 200_000, ..Conditions::default() };
-    let tree = runs(&Conditions { strategy: Strategy::Tree, ..lossy.clone() }, 5);
-    assert!(tree.iter().any(|spread| spread.informed < 100), "{tree:?}");
-    for spread in tree.iter().filter(|spread| spread.informed < 100) {
-        assert_eq!((spread.all_informed_us, spread.messages_at_all_informed), (None, None));
+    for spread in runs(&Conditions { strategy: Strategy::Tree, ..lossy.clone() }, 5) {
+        let by_broadcast = spread.arrivals_us.iter().filter(|us| **us < 1_000_000).count();
+        assert!(by_broadcast < 100, "{spread:?}");
     }
     assert!(runs(&lossy, 5).iter().all(|spread| spread.informed == 100));
 }
@@ -262,6 +261,7 @@ fn run_that_never_finishes_is_counted() {
     for strategy in [Strategy::Tree, Strategy::Random, Strategy::Hybrid, Strategy::Plumtree] {
         let spread = Conditions { strategy, ..lost.clone() }.run(1).expect("valid conditions");
         assert_eq!((spread.informed, spread.all_informed_us, spread.hops_max), (1, None, 0));
+        assert_eq!(spread.messages_at_all_informed, None);
         for measure in [Measure::Time, Measure::Bytes] {
             let summary = measure.summarise(&[&spread, &finished]).expect("there are runs");
             assert_eq!((summary.runs, summary.unfinished, summary.typical_seed), (2, 1, 2));
