@@ -6,6 +6,7 @@ use super::model::keys::{self, OTHER_ID};
 use super::model::setup_history::RuntimeSettings;
 use super::model::state::{LinkNote, Simulation};
 use super::pointer::Drag;
+use super::reload;
 use super::share_state::{ShareMsg, Sharing};
 use crate::browser::hook::Hook;
 use crate::browser::time::Timeout;
@@ -68,7 +69,7 @@ pub struct Lab {
     pub(super) driver: Driver,
     /// The share dialog's state, while it is open.
     pub(super) sharing: Option<Sharing>,
-    url: Url,
+    pub(super) url: Url,
     drag: Drag,
     theory: Option<Rc<TheoryLine>>,
     band: Option<Rc<Band>>,
@@ -78,6 +79,7 @@ pub struct Lab {
     /// The timer that releases memory while the section is hidden.
     idle_timer: Option<Timeout>,
     _key_listener: Listener,
+    _leave_listener: Option<Listener>,
 }
 
 impl Component for Lab {
@@ -99,12 +101,20 @@ impl Component for Lab {
             hook: Hook::new(move |id, name| link.send_message(Msg::TraceHash(id, name))),
             idle_timer: None,
             _key_listener: listen_to_keys(ctx),
+            _leave_listener: reload::save_on_leave(ctx),
         };
         lab.send(commands);
-        lab.apply_props(ctx);
-        // Play automatically only if neither the URL nor another dashboard section specifies what to simulate.
         let props = ctx.props();
-        if props.active && props.query.is_empty() && props.input.is_none() && !lab.driver.reduced_motion {
+        let saved_run = reload::take_saved_run(&props.query).filter(|_| props.input.is_none());
+        // Play automatically only if nothing specifies what to simulate.
+        let is_default_run = saved_run.is_none() && props.query.is_empty() && props.input.is_none();
+        if let Some(saved_run) = saved_run {
+            lab.dispatch(Action::Restore(Box::new(saved_run)));
+            // The saved run continues the one in the address, so that link must not be opened again.
+            lab.url.query = link::run_parameters(&props.query).into();
+        }
+        lab.apply_props(ctx);
+        if props.active && is_default_run && !lab.driver.reduced_motion {
             lab.sim.begin_autoplay();
         }
         lab.apply_input(ctx);
@@ -178,8 +188,10 @@ impl Lab {
         let may_play = !self.driver.reduced_motion;
         let plays_script = match action {
             Action::Preset(_) | Action::StartOver => may_play,
-            // A link opens at its own time.
-            Action::ConfirmStart => may_play && !self.sim.is_linked(),
+            // A link or a reloaded run opens at its own time.
+            Action::ConfirmStart => {
+                may_play && !self.sim.is_linked() && !self.sim.viewer.playback.is_seeking()
+            }
             _ => false,
         };
         let plays_from_us = match &action {

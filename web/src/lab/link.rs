@@ -6,6 +6,7 @@ use crate::packed::{pack, unpack};
 use crate::protocol::TimedOperation;
 use crate::route;
 use crate::setup::Setup;
+use crate::viewer::model::view_query::link_value;
 use serde::{Deserialize, Serialize};
 
 /// The version of the link format. Increment it when the encoding of [`Recipe`] or `Operation` changes. A
@@ -31,7 +32,7 @@ pub const AT_US_MAX: u64 = 3_600_000_000;
 const IN_FILE: &str = "#/lab?";
 
 /// The names of the URL query parameters that encode a shared simulation run.
-const NAMES: [&str; 4] = ["v", "run", "acts", "t"];
+const NAMES: [&str; 5] = ["v", "run", "acts", "t", "event"];
 
 /// Maximum number of operations in a link, far more than an interactive session produces.
 const OPERATIONS_MAX: usize = 10_000;
@@ -58,6 +59,8 @@ pub struct Shared {
     pub acts: Vec<TimedOperation>,
     /// The simulated time at which the link opens, in microseconds.
     pub at_us: u64,
+    /// The number of handled events, if the link opens between two events of that instant.
+    pub event: Option<u64>,
 }
 
 /// A successfully parsed link.
@@ -71,7 +74,7 @@ pub struct Opened {
 /// Encodes a simulation run as a URL query. If [`read`] could not restore the run completely, returns an
 /// error message instead.
 pub fn write(shared: &Shared) -> Result<String, String> {
-    let Shared { recipe, acts, at_us } = shared;
+    let Shared { recipe, acts, at_us, event } = shared;
     if *at_us > AT_US_MAX {
         return Err(format!(
             "The run is at {}, but links are limited to {}, because opening one simulates the run up \
@@ -92,7 +95,8 @@ pub fn write(shared: &Shared) -> Result<String, String> {
     let acts = pack(acts, ACTS_BYTES_MAX).ok_or_else(|| {
         format!("The run's actions exceed the link limit of {} bytes.", group(ACTS_BYTES_MAX as u64))
     })?;
-    Ok(format!("v={VERSION}&run={run}&acts={acts}&t={at_us}"))
+    let event = event.map(|event| format!("&event={event}")).unwrap_or_default();
+    Ok(format!("v={VERSION}&run={run}&acts={acts}&t={at_us}{event}"))
 }
 
 /// Returns `query` without the parameters that encode a shared simulation run.
@@ -115,7 +119,7 @@ pub fn in_file(bytes: &[u8]) -> Option<&str> {
 /// Decodes the simulation run in a URL query, or returns `None` if the query has none. An error is a message
 /// that tells the user the cause and what to do.
 pub fn read(query: &str) -> Option<Result<Opened, String>> {
-    let value = |name: &str| route::value(query, name);
+    let value = |name: &str| link_value(query, name);
     let Some(run) = value("run") else {
         let is_rest = !run_parameters(query).is_empty();
         return is_rest.then(|| {
@@ -131,10 +135,10 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
              use the dashboard that created the link. The current run is unchanged."
         )));
     }
-    Some(decode(run, value("acts"), value("t")))
+    Some(decode(run, value("acts"), value("t"), value("event")))
 }
 
-fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, String> {
+fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>, event: Option<&str>) -> Result<Opened, String> {
     let recipe: Recipe = unpack(run, RECIPE_BYTES_MAX).ok_or(
         "The link's setup is corrupt or truncated. Check that you copied the whole link. The current \
          run is unchanged.",
@@ -160,7 +164,8 @@ fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     // If the link's actions could not be decoded, open the simulation at time 0. Without the actions, the
     // state at the link's time would differ from the state that was shared.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
-    let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us };
+    let event = if lost.is_empty() { event.and_then(|text| text.parse().ok()) } else { None };
+    let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us, event };
     Ok(Opened { shared, damage_note: lost.join(" ") })
 }
 
@@ -189,7 +194,7 @@ mod tests {
             TimedOperation::new(9_600_000, Operation::Cut(vec![3, 7])),
         ];
         let acts = [preset.script.clone(), is_manual, tuned, network].concat();
-        Shared { recipe, acts, at_us: 9_700_000 }
+        Shared { recipe, acts, at_us: 9_700_000, event: None }
     }
 
     fn written(shared: &Shared) -> String {
@@ -230,6 +235,16 @@ mod tests {
         assert_eq!(read(&looked), Some(Ok(Opened { shared: shared(), damage_note: String::new() })));
         assert_eq!((without(&looked).as_str(), run_parameters(&looked)), ("view=grid&sel=3", query));
         assert_eq!((read("view=grid"), run_parameters("view=grid")), (None, String::new()));
+    }
+
+    #[test]
+    fn punctuation_after_a_link_is_ignored() {
+        for event in [None, Some(12)] {
+            let query = written(&Shared { event, ..shared() });
+            for ending in [".", ").", ","] {
+                assert_eq!(read(&format!("{query}{ending}")), read(&query));
+            }
+        }
     }
 
     #[test]

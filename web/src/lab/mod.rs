@@ -9,6 +9,7 @@ pub mod panel;
 mod render;
 pub mod component;
 mod pointer;
+mod reload;
 pub mod share_state;
 mod sharing;
 

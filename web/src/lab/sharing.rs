@@ -50,8 +50,7 @@ impl Lab {
 
     /// Requests the run for an open dialog, once any seek has reached its target. Otherwise the link would have the wrong time.
     pub(super) fn request_record(&mut self) {
-        let playback = &self.sim.viewer.playback;
-        let is_seeking = playback.seek_us.is_some() || playback.target_us.is_some();
+        let is_seeking = self.sim.viewer.playback.is_seeking();
         let Some(sharing) = &mut self.sharing else { return };
         if is_seeking || sharing.has_requested_record {
             return;
@@ -63,7 +62,12 @@ impl Lab {
     /// Builds the shareable URL from the exported simulation in `record`, and starts computing the hash of
     /// its event trace.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
-        let shared = Shared { recipe: self.sim.recipe(), acts: record.log.clone(), at_us: record.now_us };
+        let shared = Shared {
+            recipe: self.sim.recipe(),
+            acts: record.log.clone(),
+            at_us: record.now_us,
+            event: record.event,
+        };
         let query = link::write(&shared).map(|query| self.sim.viewer.view_query().write(&query));
         let Some(sharing) = &mut self.sharing else { return };
         match query {
@@ -103,7 +107,7 @@ impl Lab {
         );
         match spawned {
             Ok(background) => {
-                let script = record.log.clone();
+                let script = record.applied_operations().to_vec();
                 let to_us = record.now_us;
                 let command = SimCommand::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
                 background.send(&protocol::encode(&Request::new(command, ReportOptions::default())));

@@ -13,13 +13,24 @@ use std::ops::Range;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub now_us: u64,
+    /// See [`Frame::event`].
+    pub event: Option<u64>,
     /// All operations of the history that is being played, each with its simulated time. Operations after
     /// `now_us` are included.
     pub log: Vec<TimedOperation>,
+    /// The number of operations in `log` that the run has reached. Further ones can be due at `now_us`.
+    pub applied_count: usize,
     /// The rows of the node table, one for every node.
     pub rows: Vec<Row>,
     /// The simulation up to `now_us` as the text of a scenario file, without the file's header comments.
     pub scenario: String,
+}
+
+impl Record {
+    /// Returns the operations that the scenario file contains.
+    pub fn applied_operations(&self) -> &[TimedOperation] {
+        &self.log[..self.applied_count]
+    }
 }
 
 /// The result of replaying a simulation from its start to compute its event trace.
@@ -110,6 +121,8 @@ pub enum SimCommand {
         /// The operations to apply, in order.
         operations: Vec<Operation>,
     },
+    /// Moves to the position after this number of events, without leaving the current instant.
+    SeekEvent { event: u64 },
     /// Discards most simulation snapshots to release memory while the Lab is hidden.
     Rest,
     /// Simulates a named scenario, independently of the current simulation, and reports the hash of its event

@@ -74,6 +74,8 @@ pub struct Flight {
 pub struct Frame {
     pub run: u32,
     pub now_us: u64,
+    /// The number of events that the simulation has handled, if a seek to `now_us` may stop at another event of that instant.
+    pub event: Option<u64>,
     /// The simulated time of the next scheduled event, if any.
     pub next_us: Option<u64>,
     /// How long the worker took to produce this frame, in microseconds of real time.

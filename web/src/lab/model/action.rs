@@ -3,6 +3,7 @@
 use crate::handoff::Handoff;
 use crate::lab::link::Opened;
 use crate::lab::model::faults::Fault;
+use crate::lab::model::saved_run::SavedRun;
 use crate::protocol::Operation;
 use crate::setup::Edit;
 use crate::viewer::model::action::ViewAction;
@@ -32,6 +33,8 @@ pub enum Action {
     TakeOver(Box<Handoff>),
     /// Opens the simulation encoded in a shared URL, or reports why the URL is invalid.
     OpenLink(Result<Box<Opened>, String>),
+    /// Continues the run that was on the screen before the page was reloaded.
+    Restore(Box<SavedRun>),
     /// Loads the predefined simulation (preset) with this name.
     Preset(String),
     Edit(Edit),

@@ -80,7 +80,7 @@ mod tests {
     fn link_to_largest_preset() -> Action {
         let (mut sim, _) = Simulation::new();
         sim.dispatch(Action::Preset("ten-thousand".into()));
-        let shared = Shared { recipe: sim.recipe(), acts: Vec::new(), at_us: 5_000 };
+        let shared = Shared { recipe: sim.recipe(), acts: Vec::new(), at_us: 5_000, event: None };
         Action::OpenLink(Ok(Box::new(Opened { shared, damage_note: String::new() })))
     }
 

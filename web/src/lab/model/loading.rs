@@ -48,11 +48,17 @@ impl Simulation {
         self.viewer.display.view_kind_is_own = false;
         let commands = self.start();
         self.linked_run = Some(self.viewer.run);
-        if shared.at_us > 0 {
-            self.viewer.seek(shared.at_us);
+        self.seek_saved_position(shared.at_us, shared.event);
+        commands
+    }
+
+    /// Moves a run that has just started to the position at which it was shared or left.
+    pub(super) fn seek_saved_position(&mut self, at_us: u64, event: Option<u64>) {
+        if at_us > 0 {
+            self.viewer.seek(at_us);
             self.viewer.playback.seeking_link = true;
         }
-        commands
+        self.viewer.playback.seek_event = event;
     }
 
     pub(crate) fn take_preset(&mut self, name: &str) -> Vec<Command> {

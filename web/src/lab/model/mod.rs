@@ -10,6 +10,7 @@ pub mod keys;
 pub mod loading;
 pub mod presets;
 mod large_run;
+pub mod saved_run;
 pub mod state;
 pub(crate) mod setup_history;
 #[cfg(test)]

@@ -99,6 +99,7 @@ impl Simulation {
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
+            Action::Restore(saved) => return self.restore(*saved),
             Action::TakeOver(handoff) => return self.take_over(*handoff),
             Action::Edit(edit) => return self.set_up(self.settings.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
@@ -233,6 +234,7 @@ impl Simulation {
         self.viewer.playback.slow_motion = true;
         self.viewer.playback.speed = REAL_TIME;
         self.viewer.playback.pause_at_us = self.viewer.playback.seek_us.take();
+        self.viewer.playback.seek_event = None;
     }
 }
 

@@ -32,6 +32,14 @@ impl Pair {
         pair
     }
 
+    /// Opens a link in a new page.
+    pub(crate) fn of_link(query: &str) -> Self {
+        let opened = read(query).expect("the query contains a run").expect("the link is valid");
+        let mut pair = Self::new();
+        pair.dispatch(Action::OpenLink(Ok(Box::new(opened))));
+        pair
+    }
+
     pub(crate) fn dispatch(&mut self, action: impl Into<Action>) {
         let commands = self.sim.dispatch(action);
         self.execute(commands);
@@ -615,9 +623,9 @@ fn branch_switch_completes_on_slow_machine() {
 }
 
 /// Returns the URL query that encodes the current simulation for sharing.
-fn link(pair: &mut Pair) -> String {
+pub(crate) fn link(pair: &mut Pair) -> String {
     let Report::Record(record) = pair.send(PlaybackCommand::Record.into()) else { panic!("a run is open") };
-    write(&Shared { recipe: pair.sim.recipe(), acts: record.log, at_us: record.now_us })
+    write(&Shared { recipe: pair.sim.recipe(), acts: record.log, at_us: record.now_us, event: record.event })
         .expect("within the size limit")
 }
 
@@ -739,4 +747,21 @@ fn another_seed_repeats_the_run_with_the_actions_of_the_user() {
     assert_eq!(pair.sim.settings.setup.strategy, Strategy::Random);
     pair.dispatch(Action::StartOver);
     assert_eq!(pair.sim.script(), presets::all()[0].script);
+}
+
+#[test]
+fn link_opens_between_the_same_events_of_one_instant() {
+    let mut pair = Pair::new();
+    pair.play_to(598_000);
+    while pair.sim.viewer.latest.spread.informed < 5 {
+        pair.dispatch(ViewAction::StepEvent);
+    }
+    let query = link(&mut pair);
+    let position = |pair: &Pair| (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.spread.informed);
+    assert_eq!(position(&pair), (600_000, 5));
+    assert_eq!(position(&Pair::of_link(&query)), (600_000, 5));
+    let (without_event, _) = query.split_once("&event=").expect("the link names the event");
+    for ending in ["", "&event=1", "&event=99999999"] {
+        assert_eq!(position(&Pair::of_link(&format!("{without_event}{ending}"))), (600_000, 14));
+    }
 }

@@ -48,6 +48,7 @@ impl Viewer {
                 self.playback.zoom.map(|range| range.following(frame.now_us, self.scale_us()));
         }
         self.latest.now_us = frame.now_us;
+        self.latest.event = frame.event;
         self.latest.spread = frame.spread;
         self.latest.partition_sides = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);
         self.latest.fault_symbols = PathSymbols::of(&frame.paths);

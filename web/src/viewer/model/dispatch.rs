@@ -3,7 +3,7 @@
 use super::action::{Side, ViewAction};
 use super::pace::{SPEED_MAX, SPEED_MIN};
 use super::state::Viewer;
-use crate::protocol::{Command, MessageRef, PlaybackCommand};
+use crate::protocol::{Command, MessageRef, PlaybackCommand, SimCommand};
 
 impl Viewer {
     pub fn dispatch(&mut self, action: ViewAction) -> Vec<Command> {
@@ -108,9 +108,15 @@ impl Viewer {
     /// Returns the command for the pending seek, if any. The target is also stored in `target_us`, because the
     /// worker may need further commands to reach it.
     pub fn take_seek(&mut self) -> Option<Command> {
-        let to_us = self.playback.seek_us.take()?;
-        self.playback.target_us = Some(to_us);
-        Some(PlaybackCommand::Seek { to_us }.into())
+        if let Some(to_us) = self.playback.seek_us.take() {
+            self.playback.target_us = Some(to_us);
+            return Some(PlaybackCommand::Seek { to_us }.into());
+        }
+        if self.playback.target_us.is_some() {
+            return None;
+        }
+        let event = self.playback.seek_event.take()?;
+        Some(SimCommand::SeekEvent { event }.into())
     }
 
     pub(crate) fn request_report(&self) -> Vec<Command> {

@@ -14,6 +14,8 @@ pub struct Latest {
     pub run: u32,
     /// The simulated time of the worker's last report, in microseconds.
     pub now_us: u64,
+    /// See [`Frame::event`](crate::protocol::Frame::event).
+    pub event: Option<u64>,
     /// The furthest simulated time that playback has reached in the history that is being played, in
     /// microseconds.
     pub end_us: u64,

@@ -15,6 +15,8 @@ pub struct Playback {
     pub target_us: Option<u64>,
     /// The simulated time that the user wants to seek to, until that request has been sent to the worker.
     pub seek_us: Option<u64>,
+    /// The event of the target's instant at which the seek ends, until that request has been sent to the worker.
+    pub seek_event: Option<u64>,
     /// Whether a simulation opened from a shared URL is still seeking to the time stored in that URL.
     /// Meanwhile, the replayed operations can change settings, so the settings panel must be updated to
     /// match.
@@ -35,11 +37,17 @@ impl Playback {
 
     /// Pauses, but lets a seek in progress reach its target.
     pub fn pause_at_target(&mut self) {
-        let Self { target_us, seek_us, seeking_link, .. } = *self;
+        let Self { target_us, seek_us, seek_event, seeking_link, .. } = *self;
         self.pause();
         self.target_us = target_us;
         self.seek_us = seek_us;
+        self.seek_event = seek_event;
         self.seeking_link = seeking_link;
+    }
+
+    /// Returns `true` if a seek has not reached its target yet.
+    pub fn is_seeking(&self) -> bool {
+        self.seek_us.is_some() || self.target_us.is_some() || self.seek_event.is_some()
     }
 
     /// Returns `true` if the worker is passing, at full speed, the time before playback starts.

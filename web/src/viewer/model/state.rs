@@ -132,6 +132,7 @@ impl Viewer {
 
         // The other figures stay until the first report, so that the panels do not flicker.
         self.latest.now_us = 0;
+        self.latest.event = None;
         self.latest.end_us = 0;
         self.latest.branch = 0;
         self.latest.branches.clear();

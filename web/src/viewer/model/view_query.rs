@@ -19,10 +19,16 @@ pub struct ViewQuery {
 /// The names of the URL query parameters that `ViewQuery` reads and writes.
 const PARTS: [&str; 4] = ["view", "sel", "write", "beliefs"];
 
+/// Returns the value of a parameter, without punctuation that was copied from the sentence around the link.
+pub(crate) fn link_value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
+    let value = route::value(query, name)?;
+    Some(value.trim_end_matches(['.', ',', ';', ':', '!', '?', ')', ']']))
+}
+
 impl ViewQuery {
     /// Parses a query, ignoring invalid values.
     pub fn parse(query: &str) -> Self {
-        let value = |name| route::value(query, name);
+        let value = |name| link_value(query, name);
         Self {
             view_kind: value("view").and_then(ViewKind::parse),
             selected: value("sel").and_then(|node| node.parse().ok()),
@@ -61,6 +67,7 @@ mod tests {
             ViewQuery { view_kind: Some(ViewKind::Grid), selected: Some(12), ..ViewQuery::default() };
         assert_eq!(view_query.write("run=abc&view=tree&sel=3"), "run=abc&view=grid&sel=12");
         assert_eq!(ViewQuery::parse("run=abc&view=grid&sel=12"), view_query);
+        assert_eq!(ViewQuery::parse("view=grid&sel=12."), view_query);
         let ring = ViewQuery { view_kind: Some(ViewKind::Ring), ..ViewQuery::default() };
         assert_eq!(ring.write("view=grid&write=3&beliefs=on"), "");
         assert_eq!(ViewQuery::parse("view=globe&sel=many"), ViewQuery::default());

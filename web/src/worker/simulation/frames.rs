@@ -45,6 +45,7 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
     let mut frame = Frame {
         run: timeline.number,
         now_us: run.now_us(),
+        event: timeline.event(),
         next_us: sim.next_at().map(Instant::as_micros),
         took_us: 0,
         marks: sim.iter().map(|view| node_mark(run, &view, watch)).collect(),

@@ -25,7 +25,9 @@ pub(super) fn record(timeline: &Timeline) -> Record {
     scenario.until_us = Duration::from_micros(run.now_us());
     Record {
         now_us: run.now_us(),
+        event: timeline.event(),
         log: timeline.log(),
+        applied_count: run.applied_count,
         rows: frames::rows(run, 0, run.sim.nodes()),
         scenario: yaml(&scenario),
     }
@@ -46,6 +48,20 @@ fn yaml(scenario: &Scenario) -> String {
                 items.iter().for_each(|item| text.push_str(&format!("  - {item}\n")));
             }
             part => text.push_str(&format!("{name}: {part}\n")),
+        }
+    }
+    escape_for_yaml(&text)
+}
+
+/// Escapes the characters that JSON allows in a string, but that YAML rejects or reads as a line break.
+fn escape_for_yaml(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for character in json.chars() {
+        match character {
+            '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
+                text.push_str(&format!("\\u{:04x}", u32::from(character)));
+            }
+            _ => text.push(character),
         }
     }
     text
@@ -88,6 +104,10 @@ fn play(run: &mut Run, to_us: u64) {
         }
     }
 }
+
+#[cfg(test)]
+#[path = "random_run_tests.rs"]
+mod random_run_tests;
 
 #[cfg(test)]
 mod tests {
@@ -169,22 +189,10 @@ mod tests {
         assert_eq!(run.sim.watches().count(), 6);
     }
 
-    /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.
-    fn run_of(text: &str) -> Scenario {
-        let mut json = serde_json::Map::new();
-        let mut list = "";
-        for line in text.lines() {
-            if let Some(item) = line.strip_prefix("  - ") {
-                json[list].as_array_mut().expect(line).push(serde_json::from_str(item).expect(item));
-            } else if let Some(name) = line.strip_suffix(':') {
-                list = name;
-                json.insert(name.to_owned(), serde_json::json!([]));
-            } else {
-                let (name, part) = line.split_once(": ").expect(line);
-                json.insert(name.to_owned(), serde_json::from_str(part).expect(part));
-            }
-        }
-        serde_json::from_value(json.into()).expect("a valid scenario")
+    /// Parses a scenario file as `rumormill sim run` does.
+    pub(super) fn run_of(text: &str) -> Scenario {
+        let value: serde_json::Value = serde_saphyr::from_str(text).expect("valid YAML");
+        serde_json::from_value(value).expect("a valid scenario")
     }
 
     #[test]

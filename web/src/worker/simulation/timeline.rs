@@ -256,6 +256,37 @@ impl Timeline {
     pub(super) fn step_back(&mut self) {
         self.ensure_first_snapshot();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
+        self.rewind(events);
+    }
+
+    /// Returns the number of handled events, if the time alone does not identify the playback position.
+    pub(super) fn event(&self) -> Option<u64> {
+        let now = self.run.moment();
+        // A seek to time 0 stops before the first event, and any other seek after the last event of its instant.
+        let is_ambiguous = if now.us == 0 { now.events > 0 } else { self.has_step_now() };
+        is_ambiguous.then_some(now.events)
+    }
+
+    /// Moves to the position after `events` events. The time stays the same, even if that position is at another time.
+    pub(super) fn seek_event(&mut self, events: u64) {
+        self.ensure_first_snapshot();
+        let now = self.run.moment();
+        if events < now.events {
+            self.rewind(events);
+            self.advance(now.us, u32::MAX, || false);
+        }
+        while self.run.moment().events < events && self.has_step_now() {
+            self.step();
+        }
+    }
+
+    /// Returns `true` if an event or an operation is due at the current time.
+    fn has_step_now(&self) -> bool {
+        !self.run.is_between_times() || self.next_due_us().is_some_and(|at_us| at_us <= self.run.now_us())
+    }
+
+    /// Returns to the earlier position after `events` events.
+    fn rewind(&mut self, events: u64) {
         let Some(at) = self.snapshot_before(|moment| moment.events <= events) else { return };
         self.restore(at);
         while self.run.moment().events < events {

@@ -97,6 +97,7 @@ impl SimWorker {
             SimCommand::Do { operations } => {
                 self.update(options, |timeline, _| timeline.apply_all(operations))
             }
+            SimCommand::SeekEvent { event } => self.update(options, |timeline, _| timeline.seek_event(event)),
             SimCommand::Rest => self.update(options, |timeline, _| timeline.evict_snapshots(0)),
             SimCommand::TraceHash { id, name } => trace_hash(id, &name),
             SimCommand::Rerun { scenario, script, to_us, with_lines } => {

@@ -3,6 +3,7 @@
 use super::page::{
     self, DOWN, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click,
     expand_actions, focus, focused, lab, lab_as, moment, number, press, rounds, select, status, tab_to, text,
+    until_clock,
 };
 use crate::page_checks::{check, check_layout, with_axe};
 use rumormill_e2e::{Browser, Viewport, until};
@@ -59,6 +60,7 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     browser.reload().await;
     browser.text(&by_testid("inspector"), |text| text.contains("Node n12")).await;
     is_chosen(&browser, "grid").await;
+    until_clock(&browser, 0.75).await;
 
     let ground = "return getComputedStyle(document.querySelector('.panel')).backgroundColor";
     let light = browser.script(ground, vec![]).await;
@@ -67,7 +69,7 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     click(&browser, "theme-toggle").await;
     click(&browser, "theme-toggle").await;
     browser.reload().await;
-    browser.text(STATUS, |text| text == "No writes yet").await;
+    browser.text(&by_testid("clock"), |text| text.contains("0.750 s")).await;
     assert_ne!(browser.script(ground, vec![]).await, light, "the dark theme is kept");
     browser.assert_quiet_console().await;
 }

@@ -19,9 +19,9 @@ mod rollout;
 mod touch;
 
 use page::{
-    LIMIT, by_testid, click, clock, lab, moment, number, rounds, set, status, text, until_clock, view,
+    LIMIT, by_testid, click, clock, lab, lab_as, moment, number, rounds, set, status, text, until_clock, view,
 };
-use rumormill_e2e::{Browser, BundleCopy, FileServer, until};
+use rumormill_e2e::{Browser, BundleCopy, FileServer, Viewport, until};
 use std::fs;
 
 #[tokio::test]
@@ -89,6 +89,23 @@ async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     click(&browser, "branch-1").await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
     assert_eq!(number(&browser, "return document.querySelectorAll('.mark-fork').length").await, 1.0);
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn reload_keeps_the_preset_the_actions_and_the_time() {
+    // With reduced motion, the preset does not start to play.
+    let (browser, _server) = lab_as(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    set(&browser, "preset", "partition").await;
+    browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
+    view(&browser, "table").await;
+    rounds(&browser, 2).await;
+    click(&browser, "node-crash-12").await;
+    browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
+    browser.reload().await;
+    browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
+    browser.text(&by_testid("preset-text"), |text| text.starts_with("The network splits")).await;
+    assert_eq!(clock(&browser).await, 2.0);
     browser.assert_quiet_console().await;
 }
 
