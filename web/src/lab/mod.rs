@@ -3,6 +3,7 @@
 
 pub mod link;
 pub mod scenario_file;
+mod config_file;
 pub mod model;
 pub mod panel;
 

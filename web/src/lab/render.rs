@@ -87,7 +87,7 @@ fn side(sim: &Simulation, ctx: &Context<Lab>, on: &Callback<Action>) -> SideSlot
         },
     };
     let node_actions = match sim.viewer.state_of_selected() {
-        Some(state) => node_actions(state, &sim.form, on),
+        Some(state) => node_actions(state, sim.viewer.zone_count() > 1, &sim.form, on),
         None => Html::default(),
     };
     let statistics = html! {

@@ -49,6 +49,8 @@ impl Sharing {
 #[derive(Debug)]
 pub enum ShareMsg {
     Intent(Intent),
+    /// Downloads the gossip settings as a node's configuration file.
+    SaveConfig,
     /// The background worker finished replaying the simulation for export. The bytes are its encoded report.
     Replayed(Vec<u8>),
     /// The background worker that replays the simulation for export failed with this error.

@@ -6,11 +6,11 @@ use super::share_state::{ShareMsg, Sharing};
 use crate::browser::{Background, Job, files, page};
 use crate::format::{group, seconds};
 use crate::lab::link::{self, LINK_CHARS_MAX, Shared};
-use crate::lab::scenario_file;
+use crate::lab::{config_file, scenario_file};
 use crate::protocol::{self, PlaybackCommand, Record, Replayed, Report, ReportOptions, Request, SimCommand};
 use crate::route::{Route, Section};
 use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, section};
-use crate::ui::{Dialog, Notice, Tone};
+use crate::ui::{Button, Dialog, IconName, Notice, Tone};
 use crate::viewer::export;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -18,6 +18,9 @@ use yew::prelude::*;
 /// The advice shown if the simulation cannot be shared as a URL, or if the URL is too long.
 const SEND_A_FILE: &str =
     "Send the scenario file instead. Drop it on the dashboard to open it, or run it from the command line.";
+
+/// The ending of the configuration file's name.
+const CONFIG_ENDING: &str = "config.yaml";
 
 impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {
@@ -31,6 +34,7 @@ impl Lab {
             ShareMsg::Intent(Intent::Copy(field)) => self.copy(ctx, field),
             ShareMsg::Intent(Intent::Save(Export::Trace)) => self.rerun(ctx, true),
             ShareMsg::Intent(Intent::Save(export)) => self.save(export),
+            ShareMsg::SaveConfig => self.save_config(),
             ShareMsg::Replayed(bytes) => self.on_replayed(&bytes),
             ShareMsg::Failed(why) => {
                 if let Some(sharing) = &mut self.sharing {
@@ -181,6 +185,13 @@ impl Lab {
         self.note_saved(saved);
     }
 
+    fn save_config(&mut self) {
+        let Some(scenario) = self.sim.viewer.scenario() else { return };
+        let text = config_file::write(&scenario.tuning);
+        let saved = files::save(&self.file(CONFIG_ENDING), "application/yaml", &text);
+        self.note_saved(saved);
+    }
+
     /// Returns the name for a file exported from the current simulation, with the extension `ending`.
     fn file(&self, ending: &str) -> String {
         format!("{}.{ending}", self.file_stem())
@@ -211,6 +222,7 @@ impl Lab {
             <Dialog title="Share and export" testid="share" onclose={on.reform(|()| Intent::Close)}>
                 { link_part(sharing, self.sim.viewer.latest.now_us, &on) }
                 { command_part(sharing, self.command(), &on) }
+                { config_part(&self.file(CONFIG_ENDING), ctx.link().callback(|()| Msg::Share(ShareMsg::SaveConfig))) }
                 { section("Files", &hint, offers(&files, sharing.download_error.as_ref(), &on)) }
             </Dialog>
         }
@@ -238,6 +250,14 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
     );
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
     section("Reproduce on the command line", hint, Html::from_iter([command, file]))
+}
+
+fn config_part(file: &str, onclick: Callback<()>) -> Html {
+    let hint = format!("The gossip settings at this time, for “rumormill run --config {file}”.");
+    let button = html! {
+        <div class="buttons"><Button label="Configuration file" icon={IconName::Save} testid="save-config" {onclick} /></div>
+    };
+    section("Use on real nodes", &hint, button)
 }
 
 fn link_description(acts: usize, now_us: u64) -> String {

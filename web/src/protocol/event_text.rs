@@ -232,7 +232,7 @@ pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line
         TraceEvent::Crashed => format!("{who} crashed"),
         TraceEvent::Lost { to, kind, fate, .. } => {
             let why = match fate {
-                DropReason::Loss => "packet loss",
+                DropReason::Loss => "message loss",
                 DropReason::Cut => "partition",
                 DropReason::Gone => "link closed",
                 DropReason::Dropped => "dropped manually",

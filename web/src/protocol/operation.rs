@@ -132,14 +132,14 @@ impl TimedOperation {
     }
 }
 
-/// The latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
+/// The default latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
 /// 100 ms between nodes.
-const BETWEEN_US: u64 = 300_000;
+pub const ZONE_LATENCY_US: u64 = 300_000;
 
 /// Returns an operation that splits the nodes into `count` zones of similar size.
-pub fn even_zones(count: u32, nodes: u32) -> Operation {
+pub fn even_zones(count: u32, nodes: u32, latency_us: u64) -> Operation {
     let sizes = (0..count).map(|zone| (zone + 1) * nodes / count - zone * nodes / count);
-    Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
+    Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us }
 }
 
 /// Converts an operation to simulator actions. `groups` gives, for each node, its side of the network
@@ -250,6 +250,25 @@ pub fn is_write(operation: &Operation) -> bool {
             | Operation::Increment { .. }
             | Operation::Delete { .. }
     )
+}
+
+/// Returns `true` if `later` would replace the value or the zones that `earlier` has set.
+pub(crate) fn overwrites(later: &Operation, earlier: &Operation) -> bool {
+    if let (Operation::Zones { .. }, Operation::Zones { .. }) = (later, earlier) {
+        return true;
+    }
+    assigned_key(later).is_some_and(|key| Some(key) == assigned_key(earlier))
+}
+
+/// Returns the key whose value the operation replaces.
+fn assigned_key(operation: &Operation) -> Option<&str> {
+    match operation {
+        Operation::Write { key, .. } | Operation::Put { key, .. } | Operation::Delete { key, .. } => {
+            Some(key)
+        }
+        Operation::RollOut { .. } => Some(service::CONFIG_KEY),
+        _ => None,
+    }
 }
 
 /// Returns the nodes on each side of a network partition, given the side that each node is on.

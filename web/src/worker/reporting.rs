@@ -51,7 +51,7 @@ pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
 /// Returns a phrase that explains why a message was lost, to complete a sentence that starts "The message".
 pub(crate) fn lost_how(fate: DropReason) -> &'static str {
     match fate {
-        DropReason::Loss => "was lost to packet loss",
+        DropReason::Loss => "was lost to message loss",
         DropReason::Cut => "was lost to the partition",
         DropReason::Gone => "was lost because the link had closed",
         DropReason::Dropped => "was dropped manually",

@@ -60,6 +60,14 @@ pub enum Action {
     /// Performs an action that needs no selected node, such as a write or a network partition.
     Try(QuickAction),
     CutHalves,
+    /// Partitions the selected node's zone from the others.
+    CutZone,
+    /// Distributes the nodes evenly over this number of zones.
+    ZoneCount(u32),
+    /// Updates the text of the field for the latency between zones.
+    ZoneLatency(String),
+    /// Submits the field for the latency between zones.
+    ApplyZoneLatency,
     /// Writes the key and value from the inspector's write form on the selected node.
     Write,
     /// Deletes the key entered in the inspector's write form, on the selected node.
@@ -98,6 +106,8 @@ pub struct Form {
     pub other_node: String,
     /// The two-node fault that will be applied once the user names the second node.
     pub pending_link_fault: Option<&'static Fault>,
+    /// The latency between zones that the user has typed but not submitted yet.
+    pub zone_latency: Option<String>,
     /// The number of example values that have been suggested to the user in the `value` input field so far.
     proposal_count: usize,
 }
@@ -114,6 +124,7 @@ impl Default for Form {
             counter: "visits".into(),
             other_node: "1".into(),
             pending_link_fault: None,
+            zone_latency: None,
             proposal_count: 0,
         }
     }

@@ -11,7 +11,7 @@ use rumormill_core::Strategy;
 /// Returns the hint that suggests the user's next step. Hints are shown only for the default preset with
 /// unchanged settings.
 pub(crate) fn guide(sim: &Simulation) -> Option<String> {
-    if sim.settings.changed || sim.origin.preset != presets::all()[0].name {
+    if sim.settings.changed || sim.origin.preset != presets::initial().name {
         return None;
     }
     let done: Vec<&Operation> = sim.viewer.applied_operations().collect();

@@ -113,13 +113,19 @@ mod tests {
     }
 
     #[test]
-    fn presets_play_from_just_before_their_first_write() {
+    fn presets_play_from_just_before_their_first_write_or_partition() {
         let (mut sim, _) = Simulation::new();
         for preset in presets::all() {
             sim.dispatch(Action::Preset(preset.name.into()));
             sim.play_from_first_write();
             assert!(sim.viewer.playback.playing);
         }
-        assert_eq!(sim.viewer.playback.target_us, Some(980_000));
+        for (name, from_us) in
+            [("ten-thousand", Some(980_000)), ("partition", Some(500_000)), ("empty", None)]
+        {
+            sim.dispatch(Action::Preset(name.into()));
+            sim.play_from_first_write();
+            assert_eq!(sim.viewer.playback.target_us, from_us, "{name}");
+        }
     }
 }

@@ -23,11 +23,6 @@ impl Simulation {
         vec![SimCommand::Do { operations }.into()]
     }
 
-    pub(crate) fn cut_halves(&mut self) -> Vec<Command> {
-        let nodes = self.viewer.nodes();
-        self.perform(Operation::Cut((nodes / 2..nodes).collect()))
-    }
-
     /// Performs an action that needs no selected node, and resumes playback to show its effect.
     pub(crate) fn quick_action(&mut self, quick_action: QuickAction) -> Vec<Command> {
         let commands = match (quick_action, self.pick_running_node()) {
@@ -95,7 +90,7 @@ impl Simulation {
         }
     }
 
-    fn prompt_selection(&mut self) -> Vec<Command> {
+    pub(super) fn prompt_selection(&mut self) -> Vec<Command> {
         self.viewer.rejection =
             Some("Select a node first: click it, or use the arrow keys in the diagram.".to_owned());
         Vec::new()

@@ -2,7 +2,7 @@
 //! timed operations and a description.
 
 use crate::draw::views::ViewKind;
-use crate::protocol::operation::even_zones;
+use crate::protocol::operation::{ZONE_LATENCY_US, even_zones};
 use crate::protocol::service::CONFIG_KEY;
 use crate::protocol::{Operation, TimedOperation};
 use crate::setup::{Field, LimiterKind, Setup, Variation};
@@ -26,7 +26,10 @@ pub struct Preset {
     pub script: Vec<TimedOperation>,
 }
 
-/// Returns all presets. The first is the default.
+/// The number of presets at the start of [`all`] that the selector lists before its heading "More".
+pub const BASIC_COUNT: usize = 6;
+
+/// Returns all presets, starting with the basics of gossip.
 pub fn all() -> &'static [Preset] {
     static ALL: LazyLock<Vec<Preset>> = LazyLock::new(build_presets);
     &ALL
@@ -34,22 +37,29 @@ pub fn all() -> &'static [Preset] {
 
 fn build_presets() -> Vec<Preset> {
     vec![
-        first_rumor(),
         tree_against_random(),
-        tokens(),
+        tree(),
+        first_rumor(),
         loss(),
         partition(),
+        empty(),
+        tokens(),
         conflict(),
         flapping(),
         suspicion(),
         slow(),
         ocean(),
-        nat(),
-        rollout(),
         mass_restart(),
         thousand(),
         ten_thousand(),
+        nat(),
+        rollout(),
     ]
+}
+
+/// Returns the preset with which the simulator opens.
+pub fn initial() -> &'static Preset {
+    find("first-rumor").expect("the preset is listed")
 }
 
 pub fn find(name: &str) -> Option<&'static Preset> {
@@ -59,7 +69,8 @@ pub fn find(name: &str) -> Option<&'static Preset> {
 /// Returns the name of the section of Learn that explains the idea of a preset.
 pub fn section_of(name: &str) -> Option<&'static str> {
     match name {
-        "tree-against-random" => Some("tree"),
+        "tree-against-random" => Some("random"),
+        "tree" => Some("tree"),
         "tokens" => Some("bucket"),
         "conflict" => Some("configuration"),
         "suspicion" => Some("health"),
@@ -75,7 +86,7 @@ pub fn script_for(script: &[TimedOperation], nodes: u32) -> Vec<TimedOperation> 
             Operation::Cut(_) if nodes < 2 => return None,
             // A scripted partition always splits the cluster in half.
             Operation::Cut(_) => Operation::Cut((nodes / 2..nodes).collect()),
-            Operation::Zones { sizes, .. } => even_zones(sizes.len() as u32, nodes),
+            Operation::Zones { sizes, latency_us } => even_zones(sizes.len() as u32, nodes, *latency_us),
             operation if node_of(operation).is_some_and(|node| node >= nodes) => return None,
             operation => operation.clone(),
         };
@@ -177,6 +188,28 @@ fn tree_against_random() -> Preset {
     }
 }
 
+fn tree() -> Preset {
+    Preset {
+        setup: steady(Strategy::Tree, "31"),
+        script: vec![write(500, 0, "color", "green")],
+        view_kind: Some(ViewKind::Tree),
+        ..preset(
+            "tree",
+            "Binary tree",
+            "Each node forwards a write to its two children, so 31 nodes have it after four hops. Crash a \
+             node and write again: the tree has no anti-entropy to repair a gap.",
+        )
+    }
+}
+
+fn empty() -> Preset {
+    preset(
+        "empty",
+        "Empty cluster",
+        "Nothing is scripted. Choose the settings, and then write a value or cause a fault.",
+    )
+}
+
 fn partition() -> Preset {
     let side = (20..40).collect();
     Preset {
@@ -206,7 +239,7 @@ fn loss() -> Preset {
         script: vec![write(500, 0, "color", "green")],
         ..preset(
             "loss",
-            "20% packet loss",
+            "20% message loss",
             "The tree strategy sends each write once, so 20% loss leaves whole subtrees without it. \
              It has no anti-entropy, so they receive the write late or never. Switch to Hybrid during \
              the run: push-pull repairs the gaps.",
@@ -357,7 +390,10 @@ fn rollout() -> Preset {
 fn ocean() -> Preset {
     Preset {
         setup: steady(Strategy::Hybrid, "24"),
-        script: vec![TimedOperation::new(250_000, even_zones(2, 24)), write(2_000, 0, "color", "green")],
+        script: vec![
+            TimedOperation::new(250_000, even_zones(2, 24, ZONE_LATENCY_US)),
+            write(2_000, 0, "color", "green"),
+        ],
         view_kind: Some(ViewKind::Zones),
         speed: -0.4,
         ..preset(

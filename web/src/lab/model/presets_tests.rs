@@ -40,7 +40,7 @@ fn every_preset_runs_with_valid_actions() {
         }
         let frame = played(preset.clone(), 3);
         assert!(frame.rejection.is_none(), "{}", preset.name);
-        assert!(!frame.applied_operations.is_empty(), "{}", preset.name);
+        assert_eq!(frame.applied_operations.is_empty(), preset.name == "empty", "{}", preset.name);
         assert!(frame.applied_operations.len() <= acts);
     }
 }
@@ -118,6 +118,12 @@ fn first_rumor_takes_two_hops() {
     let first = played(first_rumor(), 4).spread;
     assert_eq!((first.informed, first.converged), (50, true));
     assert!(first.hops == 2, "{} hops", first.hops);
+}
+
+#[test]
+fn binary_tree_takes_four_hops() {
+    let spread = played(tree(), 3).spread;
+    assert_eq!((spread.informed, spread.hops), (31, 4));
 }
 
 #[test]

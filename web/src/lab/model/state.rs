@@ -19,6 +19,9 @@ const SHOW_FROM_US: u64 = 400_000;
 /// The simulated time that a preset shows before its first write.
 const LEAD_US: u64 = 20_000;
 
+/// The simulated time that a preset shows before a partition. It is longer, because such a preset plays in real time.
+const PARTITION_LEAD_US: u64 = 1_000_000;
+
 /// The name used in place of a preset name if the simulation does not come from a preset.
 pub(crate) const OWN: &str = "Custom setup";
 
@@ -83,7 +86,7 @@ impl Simulation {
     /// start its simulation.
     pub fn new() -> (Self, Vec<Command>) {
         let mut sim = Self::default();
-        sim.load(&presets::all()[0]);
+        sim.load(presets::initial());
         let commands = sim.start();
         (sim, commands)
     }
@@ -92,7 +95,9 @@ impl Simulation {
         let action = action.into();
         self.viewer.dismiss_error();
         match action {
-            Action::Do(_) | Action::Fault(..) | Action::Try(_) | Action::CutHalves if self.viewer.is_held => {
+            Action::Do(_) | Action::Fault(..) | Action::Try(_) | Action::CutHalves | Action::ZoneCount(_)
+                if self.viewer.is_held =>
+            {
                 self.viewer.rejection = Some("Start the run first.".to_owned());
             }
             Action::View(action) => return self.viewer.dispatch(action),
@@ -127,6 +132,10 @@ impl Simulation {
             Action::Fault(fault, node) => return self.inject_fault(fault, node),
             Action::Try(quick_action) => return self.quick_action(quick_action),
             Action::CutHalves => return self.cut_halves(),
+            Action::CutZone => return self.cut_zone(),
+            Action::ZoneCount(count) => return self.set_zone_count(count),
+            Action::ZoneLatency(text) => self.form.zone_latency = Some(text),
+            Action::ApplyZoneLatency => return self.apply_zone_latency(),
             Action::Write => return self.write(),
             Action::Increment => {
                 let key = self.form.counter.clone();
@@ -219,12 +228,16 @@ impl Simulation {
         self.viewer.playback.is_autoplay = true;
     }
 
-    /// Plays a new run. A preset passes the time before its first write at full speed.
+    /// Plays a new run. A preset passes the time before its first write or partition at full speed.
     pub fn play_from_first_write(&mut self) {
         let is_preset = !self.origin.preset.is_empty() && !self.origin.script_is_exact;
-        let writes = self.origin.script.iter().filter(|timed| is_preset && is_write(&timed.operation));
-        let first_us = writes.map(|timed| timed.at_us).min().unwrap_or(0);
-        self.viewer.play_from(first_us.saturating_sub(LEAD_US));
+        let shown_from_us = |timed: &TimedOperation| match &timed.operation {
+            Operation::Cut(_) => Some(timed.at_us.saturating_sub(PARTITION_LEAD_US)),
+            operation if is_write(operation) => Some(timed.at_us.saturating_sub(LEAD_US)),
+            _ => None,
+        };
+        let first_us = self.origin.script.iter().filter_map(shown_from_us).min();
+        self.viewer.play_from(if is_preset { first_us.unwrap_or(0) } else { 0 });
     }
 
     /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,

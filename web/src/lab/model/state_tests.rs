@@ -741,12 +741,12 @@ fn another_seed_repeats_the_run_with_the_actions_of_the_user() {
     let script = pair.sim.script();
     pair.dispatch(Action::Open(7));
     assert_eq!(pair.sim.script(), script);
-    assert_eq!(pair.sim.settings.initial, presets::all()[0].setup.clone().with(Field::Seed, "7"));
+    assert_eq!(pair.sim.settings.initial, presets::initial().setup.clone().with(Field::Seed, "7"));
     pair.play(2);
     assert_eq!(pair.sim.viewer.latest.partition_sides, 2);
     assert_eq!(pair.sim.settings.setup.strategy, Strategy::Random);
     pair.dispatch(Action::StartOver);
-    assert_eq!(pair.sim.script(), presets::all()[0].script);
+    assert_eq!(pair.sim.script(), presets::initial().script);
 }
 
 #[test]
@@ -764,4 +764,17 @@ fn link_opens_between_the_same_events_of_one_instant() {
     for ending in ["", "&event=1", "&event=99999999"] {
         assert_eq!(position(&Pair::of_link(&format!("{without_event}{ending}"))), (600_000, 14));
     }
+}
+
+#[test]
+fn preset_does_not_overwrite_a_write_of_the_user() {
+    let mut pair = Pair::new();
+    pair.dispatch(Action::Try(QuickAction::Write));
+    pair.play(1);
+    assert_eq!(pair.sim.viewer.latest.spread.since_us, Some(0));
+    assert_eq!(pair.sim.script().len(), 1);
+    pair.dispatch(Action::StartOver);
+    pair.dispatch(Action::Key("shape".into()));
+    pair.dispatch(Action::Try(QuickAction::Write));
+    assert_eq!(pair.sim.script().len(), 2, "the preset writes another key");
 }

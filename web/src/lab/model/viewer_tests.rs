@@ -107,7 +107,7 @@ fn dragged_node_stays_at_drop_position() {
     let mut pair = Pair::new();
     let size = Size::new(900.0, 600.0);
     let far = Point::new(820.0, 70.0);
-    pair.dispatch(Action::Do(crate::protocol::operation::even_zones(2, 50)));
+    pair.dispatch(Action::ZoneCount(2));
     pair.play_to(100_000);
     let (discs, before) = pair.sim.viewer.zones(None).lay_out(size);
     for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {

@@ -63,7 +63,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                     if props.is_cut {
                         { attempt("Heal network", IconName::Link, "try-heal", "Remove all partitions and blocked paths", QuickAction::Heal) }
                     } else {
-                        { attempt("Partition network", IconName::Cut, "try-cut", "Split the network in half", QuickAction::Cut) }
+                        { attempt("Partition network", IconName::Cut, "try-cut", "Split the network in half, without dividing a zone", QuickAction::Cut) }
                     }
                 </div>
                 { form.row(&[Field::Nodes, Field::Loss]) }

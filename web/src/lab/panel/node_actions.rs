@@ -9,10 +9,16 @@ use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
 /// Renders the inspector's controls for a node in `state`.
-pub(crate) fn node_actions(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
+pub(crate) fn node_actions(state: NodeState, has_zones: bool, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <>
-            <div class="buttons">{ buttons(state, form, on, |fault| fault.icon.is_some()) }</div>
+            <div class="buttons">
+                { buttons(state, form, on, |fault| fault.icon.is_some()) }
+                if has_zones {
+                    <Button label="Isolate zone" icon={IconName::Cut} testid="zone-cut-off" title="Partition the node's zone from all others"
+                        onclick={on.reform(|()| Action::CutZone)} />
+                }
+            </div>
             if state.is_up() {
                 { write_form(form, on) }
                 { more_actions(state, form, on) }

@@ -1,24 +1,20 @@
 //! The controls that choose the preset, the zones and the branch, and the notices for a large cluster and a shared link.
 
+use crate::browser::element;
 use crate::format::{counted, group};
 use crate::lab::model::action::Action;
 use crate::lab::model::presets;
 use crate::lab::model::state::{LinkNote, Simulation};
 use crate::protocol::Branch;
-use crate::protocol::operation::even_zones;
 use crate::ui::{Button, ButtonKind, Choice, IconName, Notice, Select, Tone};
 use crate::viewer::model::time_scale::branch_label;
 use yew::prelude::*;
 
-/// The presets that the selector lists first.
-const COMMON: [&str; 7] = ["rollout", "first-rumor", "partition", "loss", "nat", "thousand", "ten-thousand"];
-
 /// Renders the preset selector.
 pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
     let own = sim.origin.preset.is_empty().then(|| Choice::new("", sim.origin.own_name.clone()));
-    let common_count = COMMON.len() + usize::from(own.is_some());
-    let others = presets::all().iter().filter(|preset| !COMMON.contains(&preset.name));
-    let presets = COMMON.into_iter().filter_map(presets::find).chain(others).map(|preset| {
+    let common_count = presets::BASIC_COUNT + usize::from(own.is_some());
+    let presets = presets::all().iter().map(|preset| {
         let changed =
             if sim.settings.changed && preset.name == sim.origin.preset { " (modified)" } else { "" };
         Choice::new(preset.name, format!("{}{changed}", preset.title))
@@ -35,9 +31,8 @@ pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
     }
 }
 
-/// Renders the selector for the number of zones.
+/// Renders the selector for the number of zones, and the field for the latency between them.
 pub(crate) fn zones(sim: &Simulation, on: &Callback<Action>) -> Html {
-    let nodes = sim.viewer.nodes();
     let count = sim.viewer.zone_count();
     let options =
         [1, 2, 3, 4].map(|count| Choice::new(count.to_string(), counted(count, "zone", "zones"))).to_vec();
@@ -45,7 +40,17 @@ pub(crate) fn zones(sim: &Simulation, on: &Callback<Action>) -> Html {
         <>
             <label class="sr-only" for="zones">{ "Zones" }</label>
             <Select testid="zones" id="zones" value={count.to_string()} {options}
-                onchange={on.reform(move |count: String| Action::Do(even_zones(count.parse().unwrap_or(1), nodes)))} />
+                onchange={on.reform(|count: String| Action::ZoneCount(count.parse().unwrap_or(1)))} />
+            if count > 1 {
+                <label class="zone-latency">
+                    <span class="sr-only">{ "Latency between zones: " }</span>
+                    <input class="input" data-testid="zone-latency" inputmode="decimal" autocomplete="off"
+                        value={sim.zone_latency_text()}
+                        oninput={on.reform(|event: InputEvent| Action::ZoneLatency(element::value(&event)))}
+                        onchange={on.reform(|_: Event| Action::ApplyZoneLatency)} />
+                    <span class="muted">{ "ms apart" }</span>
+                </label>
+            }
         </>
     }
 }
@@ -96,7 +101,7 @@ pub(crate) fn link_note(note: &LinkNote, is_seeking_link: bool, on: &Callback<Ac
         LinkNote::Partly(lost) => (Tone::Warn, "Incomplete link", lost.clone()),
         LinkNote::Refused(why) => (Tone::Bad, "Failed to open the link", why.clone()),
     };
-    let first = matches!(note, LinkNote::Refused(_)).then(|| &presets::all()[0]);
+    let first = matches!(note, LinkNote::Refused(_)).then(presets::initial);
     html! {
         <Notice {tone} {title} testid="link-note" onclose={on.reform(|()| Action::DismissLink)}>
             <p>{ words }</p>

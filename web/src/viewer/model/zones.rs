@@ -5,6 +5,7 @@ use crate::draw::layout::Point;
 use crate::draw::zones::{Discs, Outlier, Zones};
 use crate::format::{nodes, span};
 use crate::protocol::Operation;
+use crate::protocol::operation::ZONE_LATENCY_US;
 use crate::viewer::model::state::Viewer;
 
 /// A node that is dragged out of its zone gains `RADIUS_US` of latency for each zone radius of distance, up
@@ -25,23 +26,29 @@ fn zone_of(node: u32, sizes: &[u32]) -> usize {
 
 impl Viewer {
     /// Returns the current number of nodes in each zone, and the latency between zones in microseconds.
-    fn zone_sizes(&self) -> (&[u32], u64) {
+    pub fn zone_sizes(&self) -> (&[u32], u64) {
         let set = self.applied_operations().filter_map(|operation| match operation {
             Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
             _ => None,
         });
-        set.last().unwrap_or_default()
+        set.last().unwrap_or((&[], ZONE_LATENCY_US))
     }
 
     pub fn zone_count(&self) -> usize {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }
 
+    /// Returns the index of each node's zone.
+    pub fn zone_by_node(&self) -> Vec<usize> {
+        let (sizes, _) = self.zone_sizes();
+        (0..self.nodes()).map(|node| zone_of(node, sizes)).collect()
+    }
+
     /// Returns the zones to draw. If the user is dragging a node, `moving` is the `Move` operation that
     /// releasing it would apply.
     pub fn zones(&self, moving: Option<&Operation>) -> Zones {
-        let (sizes, latency_us) = self.zone_sizes();
-        let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();
+        let (_, latency_us) = self.zone_sizes();
+        let zones = self.zone_by_node();
         let count = self.zone_count();
         let title = |zone: usize| {
             let nodes = nodes(zones.iter().filter(|other| **other == zone).count() as u32);

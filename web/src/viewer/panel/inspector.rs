@@ -12,6 +12,7 @@ use crate::viewer::model::views::no_write;
 use crate::viewer::panel::diagnostics_panel;
 use crate::viewer::panel::node_state::{state_tone, state_word};
 use crate::viewer::panel::recorded_node::recorded_details;
+use crate::viewer::panel::statistics_panel::bytes_note;
 use rumormill_core::{LimiterConfig, Status};
 use yew::prelude::*;
 
@@ -155,6 +156,7 @@ fn internals(view: &Viewer, on: &Callback<ViewAction>, detail: &Detail, inside: 
             <section aria-label="Rate limit and links">
                 <h3>{ "Rate limit and links" }</h3>
                 { fact_list("node-facts", facts(inside)) }
+                { bytes_note() }
             </section>
         </>
     }

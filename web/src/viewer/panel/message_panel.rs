@@ -6,6 +6,7 @@ use crate::ui::{Button, ButtonKind, Empty, IconName, Panel, close, fact_list, me
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::state::Viewer;
 use crate::viewer::panel::inspector::carried_words;
+use crate::viewer::panel::statistics_panel::bytes_note;
 use rumormill_core::event::DropReason;
 use yew::prelude::*;
 
@@ -45,6 +46,7 @@ pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewA
                     </div>
                 }
                 { fact_list("message-facts", facts) }
+                { bytes_note() }
                 <section aria-label="Contents">
                     <h3>{ "Contents" }</h3>
                     { carried_words(line, view.is_recording()) }
@@ -58,7 +60,7 @@ pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewA
 fn fate(line: &MessageLine, now_us: u64) -> String {
     let arrives_us = line.flight.sent_us + u64::from(line.flight.transit_us);
     match line.fate {
-        Some(DropReason::Loss) => "lost: packet loss".to_owned(),
+        Some(DropReason::Loss) => "lost: message loss".to_owned(),
         Some(DropReason::Cut) => "lost: partition".to_owned(),
         Some(DropReason::Gone) => "lost: link closed".to_owned(),
         Some(DropReason::Dropped) => "lost: dropped manually".to_owned(),

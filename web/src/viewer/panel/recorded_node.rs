@@ -3,6 +3,7 @@
 use crate::format::{bytes, group};
 use crate::protocol::{EntryLine, NodeInternals};
 use crate::ui::{Column, Fact, Table, fact_list};
+use crate::viewer::panel::statistics_panel::bytes_note;
 use yew::prelude::*;
 
 /// Renders a node's recorded keys, membership view and counters.
@@ -24,6 +25,7 @@ pub fn recorded_details(inside: &NodeInternals, members: Html) -> Html {
             <section aria-label="Recorded totals">
                 <h3>{ "Recorded totals" }</h3>
                 { fact_list("node-facts", facts(inside)) }
+                { bytes_note() }
             </section>
         </>
     }

@@ -15,6 +15,7 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
         <Panel title="Statistics" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
                 { fact_list("totals", facts(&view.latest.totals, view.is_of_real_nodes())) }
+                { bytes_note() }
                 if view.is_of_real_nodes() {
                     <p class="field-hint">{ "Only traced messages are counted, including dashboard traffic. Live nodes do not \
                         trace every message." }</p>
@@ -39,6 +40,11 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
     }
 }
 
+/// Renders the note that belongs to every figure in bytes.
+pub(super) fn bytes_note() -> Html {
+    html! { <p class="field-hint">{ "Sizes exclude TCP, TLS and WebSocket headers." }</p> }
+}
+
 fn sent_words(sent: &Sent) -> String {
     let what = if sent.messages == 1 { "message" } else { "messages" };
     let messages = group(sent.messages);
@@ -51,7 +57,7 @@ fn facts(totals: &Totals, is_real: bool) -> Vec<Fact> {
         ("Messages", group(totals.messages)),
         ("Payload messages", group(totals.payload)),
         ("Bytes", bytes(totals.bytes)),
-        // This counts messages lost to random packet loss, partitions, stopped receivers and closed links.
+        // This counts messages lost to random message loss, partitions, stopped receivers and closed links.
         ("Lost", if is_real { "unknown".to_owned() } else { group(totals.lost) }),
         ("Throttled", group(totals.throttled)),
     ]

@@ -33,7 +33,7 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
     }
     let mut caveats = Vec::new();
     if network.loss_ppm > 0 {
-        caveats.push("Assumes no packet loss.");
+        caveats.push("Assumes no message loss.");
     }
     if is_cut {
         caveats.push("Assumes no partition.");

@@ -98,7 +98,7 @@ fn explains_random_loss() {
     played.check(
         1,
         Reason::Lost,
-        "The rumor message from n00 to n01 was lost to packet loss at 0.5",
+        "The rumor message from n00 to n01 was lost to message loss at 0.5",
         "late or never",
     );
     played.check(

@@ -52,7 +52,7 @@ fn operations(rng: &mut Rng, timeline: &Timeline) -> Vec<Operation> {
         Operation::Heal,
         Operation::Tune(Tuning { strategy, ..Tuning::default() }),
         Operation::Network(Network { loss_ppm: 100_000, ..Network::default() }),
-        even_zones(2, NODES),
+        even_zones(2, NODES, 40_000),
         Operation::Move { node, away_us: 300_000, degrees: 0 },
         Operation::Nat(node),
         Operation::RemoveNat(node),

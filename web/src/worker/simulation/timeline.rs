@@ -4,7 +4,7 @@
 //!
 //! Applying an operation in the past starts a new branch, and the old branch keeps its later history.
 
-use crate::protocol::operation::{is_write, name};
+use crate::protocol::operation::{is_write, name, overwrites};
 use crate::protocol::series::Series;
 use crate::protocol::{Branch, Operation, Sample, TimedOperation};
 use crate::setup::is_large;
@@ -309,8 +309,8 @@ impl Timeline {
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    /// Applies an operation at the current simulated time. If it is rejected, the reason is stored in
-    /// `pending.refused` for the next report to the UI.
+    /// Applies an operation at the current simulated time, and cancels the scripted operations that would overwrite it. If it is
+    /// rejected, the reason is stored in `pending.rejection` for the next report to the UI.
     pub(super) fn apply(&mut self, operation: Operation) {
         self.ensure_first_snapshot();
         self.pending.rejection = None;
@@ -335,9 +335,10 @@ impl Timeline {
             self.branch_off(name(&operation, &display_name), from);
         }
         let at = self.run.applied_count;
-        self.lines[self.current]
-            .log
-            .insert(at, Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
+        let log = &mut self.lines[self.current].log;
+        let planned = log.split_off(at);
+        log.push(Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
+        log.extend(planned.into_iter().filter(|entry| !overwrites(&entry.operation, &operation)));
         self.pending.script = true;
         self.note_done(operation, before);
     }

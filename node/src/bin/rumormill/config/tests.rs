@@ -66,6 +66,27 @@ fn each_layer_overrides_the_previous_one() {
     assert_eq!(settings.tuning.limiter, rumormill_core::LimiterConfig::Unlimited);
 }
 
+/// A test of the dashboard checks that *Share* writes this file.
+#[test]
+fn configuration_from_the_simulator_is_accepted() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../web/src/lab/config_file.yaml");
+    let settings = load_all(Some(&file), &[], &[]).expect("valid");
+    let expected = rumormill_core::Tuning {
+        strategy: rumormill_core::Strategy::Random,
+        mode: rumormill_core::Mode::Push,
+        fanout: 3,
+        interval_us: Duration::from_millis(250),
+        probe_us: Duration::from_millis(267),
+        limiter: rumormill_core::LimiterConfig::Window {
+            tokens: 45,
+            period_us: Duration::from_secs(10),
+            reserve: 5,
+        },
+        ..Default::default()
+    };
+    assert_eq!(settings.tuning, expected);
+}
+
 #[test]
 fn every_duration_setting_accepts_units() {
     for key in all_keys() {

@@ -97,7 +97,9 @@ async fn lab_is_usable_by_keyboard_alone() {
     press(&browser, "Mass").await;
     browser.text(".preset-text", |text| text.contains("Thirty of forty nodes")).await;
     press(&browser, HOME).await;
-    browser.text(".preset-text", |text| text.contains("A bad rollout")).await;
+    browser.text(".preset-text", |text| text.contains("The random strategy")).await;
+    press(&browser, DOWN).await;
+    browser.text(&by_testid("source-facts"), |text| text.contains("31 nodes")).await;
     press(&browser, DOWN).await;
     browser.text(&by_testid("source-facts"), |text| text.contains("50 nodes")).await;
     tab_to(&browser, "ring").await;

@@ -70,6 +70,11 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let scenario = downloads.file(".yaml").await;
     let name = scenario.file_name().expect("the file has a name").to_string_lossy().into_owned();
     assert_eq!(command, format!("rumormill sim run {name}"));
+    click(&browser, "save-config").await;
+    let config = downloads.file("config.yaml").await;
+    let output = settings::node_binary().args(["run", "--print-config", "--config"]).arg(&config).output();
+    let output = output.expect("failed to run the binary");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("fanout: 2 "), "{output:?}");
     let traced = downloads.0.path().join("by-the-program.jsonl");
     let output = settings::node_binary()
         .args(["sim", "run", "--json", "--trace"])
