@@ -10,6 +10,8 @@ pub mod keys;
 pub mod loading;
 pub mod presets;
 mod large_run;
+pub mod saved_run;
+mod zones;
 pub mod state;
 pub mod sweep;
 pub(crate) mod setup_history;
