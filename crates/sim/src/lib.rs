@@ -41,6 +41,8 @@ mod host;
 mod trace;
 mod watch;
 pub mod sim;
+#[doc(hidden)]
+pub mod report;
 pub mod checkers;
 pub mod swarm;
 pub mod shrink;

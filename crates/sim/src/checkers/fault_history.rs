@@ -36,6 +36,8 @@ pub(crate) struct FaultHistory {
     paused_nodes: BTreeSet<u32>,
     input_delay_by_node: BTreeMap<u32, Duration>,
     delayed_links: BTreeMap<(u32, u32), Latency>,
+    /// The latencies that `Act::ZoneLatency` has set, keyed by the sorted pair of zones.
+    latency_by_zones: BTreeMap<(u32, u32), Latency>,
     /// Whether the running nodes ever formed a connected graph, in which two nodes are adjacent if each lists
     /// the other as a member.
     were_members_ever_connected: Cell<bool>,
@@ -59,6 +61,7 @@ impl FaultHistory {
             paused_nodes: BTreeSet::new(),
             input_delay_by_node: BTreeMap::new(),
             delayed_links: BTreeMap::new(),
+            latency_by_zones: BTreeMap::new(),
             were_members_ever_connected: Cell::new(false),
             met_members: MetMembers::default(),
         }
@@ -146,6 +149,7 @@ impl FaultHistory {
                 | Act::Drift { .. }
                 | Act::DelayLink { .. }
                 | Act::Zones { .. }
+                | Act::ZoneLatency { .. }
                 | Act::Distances { .. }
                 | Act::Move { .. }
                 | Act::SharedCpu { .. }
@@ -159,6 +163,7 @@ impl FaultHistory {
             || matches!(
                 act,
                 Act::Partition { .. }
+                    | Act::CutZone { .. }
                     | Act::CutLink { .. }
                     | Act::CutOneWay { .. }
                     | Act::Flap { .. }
@@ -196,6 +201,10 @@ impl FaultHistory {
                     None => self.delayed_links.remove(&link),
                 };
             }
+            Act::Zones { .. } => self.latency_by_zones.clear(),
+            Act::ZoneLatency { a, b, latency } => {
+                self.latency_by_zones.insert((*a.min(b), *a.max(b)), *latency);
+            }
             Act::Flap { until_us, .. } | Act::Churn { until_us, .. } => {
                 self.last_disturbed_at = self.last_disturbed_at.max(Instant::ZERO + *until_us);
             }
@@ -211,7 +220,11 @@ impl FaultHistory {
     /// Returns the network conditions with the latency of the slowest link plus the delay of the slowest
     /// node.
     fn slowest_network(&self) -> Network {
-        let links = self.delayed_links.values().map(|latency| latency.longest());
+        let links = self
+            .delayed_links
+            .values()
+            .chain(self.latency_by_zones.values())
+            .map(|latency| latency.longest());
         let latency_max = links.chain([self.network.latency.longest()]).max().unwrap_or_default();
         let input_delay_max = self.input_delay_by_node.values().copied().max().unwrap_or_default();
         Network { latency: Latency::Fixed(latency_max + input_delay_max), ..self.network }

@@ -29,6 +29,7 @@ use super::synced::FirstSyncChecker;
 use super::{CheckContext, Checker, Property, Violation};
 use crate::disk::{self, Storage};
 use crate::machine::MachineEvent;
+use crate::report::{Meter, Report};
 use crate::scenario::{Act, Scenario, ScenarioError, Timed};
 use crate::sim::{Sim, StuckTimer, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
@@ -92,10 +93,11 @@ pub struct TracedRun {
     pub checked: Checked,
     /// The simulation at the end of the scenario, with the same trace hash as without checkers.
     pub sim: Sim,
+    pub report: Report,
 }
 
-/// Like [`check`], but also hashes the trace, and passes each record to `on_record`. After a violation, the run continues
-/// without checkers.
+/// Like [`check`], but also measures the run, hashes the trace, and passes each record to `on_record`. After a violation, the
+/// run continues without checkers.
 #[doc(hidden)]
 pub fn check_and_trace(
     scenario: &Scenario,
@@ -104,14 +106,17 @@ pub fn check_and_trace(
     let mut run = CheckedRun::new(scenario, disk::honest)?;
     run.sim.set_hashing(true);
     run.on_record = Some(on_record);
+    run.meter = Some(Meter::new(&mut run.sim));
     let checked = run.run_to_result(false);
     run.finish_unchecked();
-    Ok(TracedRun { checked, sim: run.sim })
+    let report = run.meter.expect("the run keeps its meter").finish(&mut run.sim);
+    Ok(TracedRun { checked, sim: run.sim, report })
 }
 
 struct CheckedRun<'a> {
     sim: Sim,
     on_record: Option<&'a mut dyn FnMut(&TraceRecord)>,
+    meter: Option<Meter>,
     remaining_acts: std::iter::Peekable<std::vec::IntoIter<Timed>>,
     ends_at: Instant,
     next_check_at: Instant,
@@ -142,6 +147,7 @@ impl CheckedRun<'_> {
         sim.keep_trace(u32::MAX);
         Ok(Self {
             on_record: None,
+            meter: None,
             ends_at: Instant::ZERO + scenario.until_us,
             next_check_at: Instant::ZERO + CHECK_INTERVAL,
             ledger: WriteLedger::new(scenario.nodes),
@@ -177,7 +183,7 @@ impl CheckedRun<'_> {
             let next = act_at.unwrap_or(self.ends_at).min(self.next_check_at).min(self.ends_at);
             let events_max = EVENT_RATE_BASE + EVENT_RATE_PER_PAIR * u64::from(self.sim.nodes()).pow(2);
             let before = self.sim.totals().events;
-            while self.sim.run_until(next, EVENTS_MAX) == EVENTS_MAX {
+            while self.run_batch_until(next) == EVENTS_MAX {
                 let events = self.sim.totals().events - before;
                 if events > events_max {
                     let what = format!("message loop: {events} events in one second");
@@ -195,10 +201,20 @@ impl CheckedRun<'_> {
             } else {
                 self.run_periodic_checks()?;
                 self.next_check_at = next + CHECK_INTERVAL;
-                if next == self.ends_at || ((self.has_stayed_settled() || self.has_rumor_ended()) && stop_when_settled) {
+                if next == self.ends_at
+                    || ((self.has_stayed_settled() || self.has_rumor_ended()) && stop_when_settled)
+                {
                     return self.check_idle_traffic();
                 }
             }
+        }
+    }
+
+    /// Handles at most `EVENTS_MAX` events up to the time `at`, and returns their number.
+    fn run_batch_until(&mut self, at: Instant) -> u32 {
+        match &mut self.meter {
+            Some(meter) => meter.run_until(&mut self.sim, at, EVENTS_MAX),
+            None => self.sim.run_until(at, EVENTS_MAX),
         }
     }
 
@@ -215,7 +231,7 @@ impl CheckedRun<'_> {
 
     fn run_unchecked_until(&mut self, at: Instant) {
         loop {
-            let event_count = self.sim.run_until(at, EVENTS_MAX);
+            let event_count = self.run_batch_until(at);
             self.take_trace();
             if event_count < EVENTS_MAX {
                 return;

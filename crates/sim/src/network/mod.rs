@@ -43,6 +43,7 @@ use rumormill_core::rng::Rng;
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{Duration, Instant, LinkId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
 /// §2).
@@ -308,6 +309,16 @@ impl Connections {
             Act::CutOneWay { from, to } => self.paths.cut_one_way(*from, *to),
             _ => {}
         }
+        self.lose_frames_on_cut_paths(now, queue);
+    }
+
+    /// Cuts the paths between the nodes of a zone and all others.
+    pub(crate) fn cut_off(&mut self, zone: Range<u32>, now: Instant, queue: &mut EventQueue) {
+        self.paths.cut_off(zone);
+        self.lose_frames_on_cut_paths(now, queue);
+    }
+
+    fn lose_frames_on_cut_paths(&mut self, now: Instant, queue: &mut EventQueue) {
         let paths = &self.paths;
         let mut will_break = Vec::new();
         for flight in self.frames_in_flight.values_mut().filter(|flight| flight.drop_reason.is_none()) {

@@ -1,9 +1,10 @@
 //! Reachability and latency between pairs of nodes: partitions, directed cuts, zones and latency overrides.
 
 use crate::latency::Latency;
+use crate::scenario::{ScenarioError, zones};
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Duration, hash};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NetworkPaths {
@@ -12,12 +13,16 @@ pub(crate) struct NetworkPaths {
     partition_group_by_node: Vec<u32>,
     /// Pairs of node indices (sender, receiver) for which traffic is blocked in that direction.
     directed_cuts: Set<(u32, u32)>,
+    /// The nodes of each zone that is cut off.
+    cut_zones: Vec<Range<u32>>,
     /// Latency overrides, keyed by the sorted pair of nodes.
     latency_overrides: Map<(u32, u32), Latency>,
     /// Number of nodes in each zone. Nodes are assigned to zones in index order, and any remaining nodes form
     /// one more zone.
     zone_sizes: Vec<u32>,
     latency_between_zones: Option<Latency>,
+    /// The latencies set by `Act::ZoneLatency`, keyed by the sorted pair of zones.
+    latency_by_zones: Map<(usize, usize), Latency>,
     /// Minimum and maximum latency set by `Act::Distances`. Each pair of nodes gets a constant latency from
     /// this range.
     pair_latency_range: Option<RangeInclusive<Duration>>,
@@ -33,7 +38,9 @@ pub(crate) struct NetworkPaths {
 impl NetworkPaths {
     pub(crate) fn is_cut(&self, from: u32, to: u32) -> bool {
         let group = |node: u32| self.partition_group_by_node.get(node as usize);
-        group(from) != group(to) || self.directed_cuts.contains(&(from, to))
+        group(from) != group(to)
+            || self.directed_cuts.contains(&(from, to))
+            || self.cut_zones.iter().any(|zone| zone.contains(&from) != zone.contains(&to))
     }
 
     /// Returns the number of the NAT router that a node is behind.
@@ -58,7 +65,9 @@ impl NetworkPaths {
     }
 
     pub(crate) fn has_cuts(&self) -> bool {
-        !self.directed_cuts.is_empty() || !self.partition_group_by_node.is_empty()
+        !self.directed_cuts.is_empty()
+            || !self.partition_group_by_node.is_empty()
+            || !self.cut_zones.is_empty()
     }
 
     /// Returns the sorted pairs (sender, receiver) for which traffic was cut individually. Pairs that are
@@ -78,8 +87,13 @@ impl NetworkPaths {
         if let Some(latency) = self.latency_overrides.get(&link) {
             return Some(*latency);
         }
-        if self.latency_between_zones.is_some() && self.zone_of(a) != self.zone_of(b) {
-            return self.latency_between_zones;
+        if let Some(zones) = self.zone_of(link.0).zip(self.zone_of(link.1)) {
+            if let Some(latency) = self.latency_by_zones.get(&zones) {
+                return Some(*latency);
+            }
+            if zones.0 != zones.1 {
+                return self.latency_between_zones;
+            }
         }
         let (min, max) = self.pair_latency_range.clone()?.into_inner();
         let span = max.as_micros() - min.as_micros() + 1;
@@ -100,6 +114,33 @@ impl NetworkPaths {
     pub(crate) fn set_zones(&mut self, sizes: &[u32], latency: Latency) {
         self.zone_sizes = sizes.to_vec();
         self.latency_between_zones = Some(latency);
+        self.latency_by_zones = Map::new();
+    }
+
+    /// Returns the nodes of a zone in a cluster of `nodes` nodes, or an error if it has none.
+    pub(crate) fn nodes_of_zone(&self, zone: u32, nodes: u32) -> Result<Range<u32>, ScenarioError> {
+        zones::nodes_of_zone(zone, &self.zone_sizes, nodes)
+    }
+
+    pub(crate) fn set_zone_latency(&mut self, a: usize, b: usize, latency: Latency) {
+        self.latency_by_zones.insert((a.min(b), a.max(b)), latency);
+    }
+
+    pub(super) fn cut_off(&mut self, zone: Range<u32>) {
+        if !self.cut_zones.contains(&zone) {
+            self.cut_zones.push(zone);
+        }
+    }
+
+    /// Returns the nodes outside the largest group of the partition. Of equally large groups, the last one counts.
+    pub(crate) fn partitioned_minority(&self) -> Vec<u32> {
+        let groups = &self.partition_group_by_node;
+        let mut sizes = vec![0_u32; groups.iter().max().map_or(0, |last| *last as usize + 1)];
+        for group in groups {
+            sizes[*group as usize] += 1;
+        }
+        let largest = (0..sizes.len() as u32).max_by_key(|group| sizes[*group as usize]);
+        (0..).zip(groups).filter(|(_, group)| Some(**group) != largest).map(|(node, _)| node).collect()
     }
 
     pub(crate) fn set_pair_latency_range(&mut self, min: Duration, max: Duration) {
@@ -149,6 +190,7 @@ impl NetworkPaths {
     pub(super) fn restore_all_paths(&mut self) {
         self.partition_group_by_node.clear();
         self.directed_cuts.clear();
+        self.cut_zones.clear();
     }
 
     pub(super) fn set_latency_override(&mut self, a: u32, b: u32, latency: Option<Latency>) {

@@ -359,6 +359,20 @@ pub enum Act {
         /// The node that stops.
         node: u32,
     },
+    /// Cuts off a zone from all other nodes, in addition to any other cuts, until the network is healed.
+    CutZone {
+        /// The zone, counted from 0.
+        zone: u32,
+    },
+    /// Sets the latency between two zones, or inside one, until the nodes are divided into zones again.
+    ZoneLatency {
+        /// One zone, counted from 0.
+        a: u32,
+        /// The other zone, or the same one.
+        b: u32,
+        /// The one-way latency in both directions.
+        latency: Latency,
+    },
 }
 
 impl Act {
@@ -399,7 +413,7 @@ impl Act {
                 check_latency((*away_us > Duration::ZERO).then_some(Latency::Fixed(*away_us)))
             }
             Self::ReadLate { by, .. } => check_latency(*by),
-            Self::Zones { latency, .. } => check_latency(Some(*latency)),
+            Self::Zones { latency, .. } | Self::ZoneLatency { latency, .. } => check_latency(Some(*latency)),
             Self::Distances { min_us, max_us } => {
                 check_latency(Some(Latency::Uniform { min_us: *min_us, max_us: *max_us }))
             }
@@ -492,6 +506,8 @@ impl Act {
             Self::Churn { nodes, .. } | Self::Nat { nodes } => nodes.iter_mut().for_each(each),
             Self::Heal
             | Self::Zones { .. }
+            | Self::CutZone { .. }
+            | Self::ZoneLatency { .. }
             | Self::Distances { .. }
             | Self::Drop { .. }
             | Self::SharedCpu { .. }

@@ -83,4 +83,15 @@ pub enum ScenarioError {
     /// Nodes are to lose interest, but do not use random gossip by push.
     #[error("only nodes that push at random can lose interest: choose the strategy random and the mode push")]
     Interest,
+    /// An action refers to a zone before the nodes are divided into zones.
+    #[error("there are no zones yet: put a `zones` action before this one")]
+    NoZones,
+    /// An action refers to a zone without nodes.
+    #[error("zone {zone} has no nodes: zones are numbered 0 to {last}")]
+    NoSuchZone {
+        /// The rejected zone.
+        zone: u32,
+        /// The highest zone that has nodes.
+        last: u32,
+    },
 }

@@ -5,6 +5,7 @@ mod act;
 mod error;
 mod file;
 mod rollout;
+pub(crate) mod zones;
 
 pub use act::{Act, DRIFT_PPM_MAX, SKEW_MAX, SLOW_MAX, TURN_MIN};
 pub use error::ScenarioError;
@@ -225,7 +226,7 @@ impl Scenario {
             let outcome = timed.act.check(self.nodes);
             outcome.map_err(|why| ScenarioError::Act { index, why: Box::new(why) })?;
         }
-        Ok(())
+        zones::check_zones_exist(&self.acts, self.nodes)
     }
 
     /// Returns `true` if `names` has one name per node, in strictly ascending order.

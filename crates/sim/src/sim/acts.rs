@@ -1,6 +1,6 @@
 //! Executes actions on the simulated cluster.
 
-use super::{NodeView, Sim};
+use super::{FailureKind, NodeView, Observation, Sim};
 use crate::act_error::ActError;
 use crate::disk::{Found, Journal};
 use crate::host::{Disk, Host};
@@ -39,7 +39,9 @@ impl Sim {
             Act::Crash { node } => self.crash(*node),
             Act::Restart { node, data, moved } => self.restart(*node, *data, *moved),
             Act::PowerCut { node } => self.cut_power(*node),
-            Act::Halt { node } => self.halt(*node),
+            Act::Halt { node } => self.halt(*node, FailureKind::Halt),
+            Act::CutZone { zone } => self.cut_zone(*zone),
+            Act::ZoneLatency { a, b, latency } => self.set_zone_latency(*a, *b, *latency),
             Act::Backup { node } => {
                 let host = &mut self.hosts[*node];
                 host.backup = Some(host.copy_disk().ok_or(ActError::NotUp(*node))?);
@@ -122,6 +124,7 @@ impl Sim {
                 self.flap_schedules.remove_link_schedules();
                 self.connections.restore_all_paths(self.now, &mut self.queue);
                 self.tracer.record(self.now, None, TraceEvent::Healed);
+                self.observe(|_| Some(Observation::Healed));
             }
             Act::Tune(tuning) => {
                 self.tuning = *tuning;
@@ -212,6 +215,7 @@ impl Sim {
         host.engine = Some(engine);
         host.started_at = now;
         self.on_node_started(node);
+        self.observe(|_| Some(Observation::Started { node }));
         self.record_trace_event(
             node,
             match recovered {
@@ -282,31 +286,37 @@ impl Sim {
         }
         self.discard_queued_inputs(node);
         self.on_node_stopped(node);
+        self.observe(|_| Some(Observation::Stopped { node }));
         for watch in &mut self.tracked_writes {
             watch.on_node_stopped(node);
         }
     }
 
     pub(super) fn crash(&mut self, node: u32) -> Result<(), ActError> {
+        self.kill_process(node, FailureKind::Crash)
+    }
+
+    fn kill_process(&mut self, node: u32, kind: FailureKind) -> Result<(), ActError> {
         if self.hosts[node].engine.is_none() {
             return Err(ActError::NotUp(node));
         }
         self.record_trace_event(node, TraceEvent::Crashed);
         self.stop_node(node);
+        self.observe_failure(kind, node);
         Ok(())
     }
 
     /// Stops a node together with its machine, without notifying its peers.
-    pub(super) fn halt(&mut self, node: u32) -> Result<(), ActError> {
+    pub(super) fn halt(&mut self, node: u32, kind: FailureKind) -> Result<(), ActError> {
         if self.hosts[node].engine.is_none() {
             return Err(ActError::NotUp(node));
         }
         self.power_off_machine(node);
-        // The crash then has no links left to reset.
+        // The process then has no links left to reset.
         let ends = core::mem::take(&mut self.hosts[node].link_ends_by_id);
         let ends: Vec<_> = ends.values().copied().collect();
         self.connections.halt(node, &ends, self.now, &mut self.queue);
-        self.crash(node)
+        self.kill_process(node, kind)
     }
 
     /// Halts a machine, and discards the data that its node has not committed.
@@ -315,7 +325,7 @@ impl Sim {
         let engine = host.engine.as_mut().ok_or(ActError::NotUp(node))?;
         let journal = host.disk_journal.as_mut().ok_or(ActError::NoDisks)?;
         journal.record_power_failure(engine, self.now);
-        self.halt(node)
+        self.halt(node, FailureKind::PowerCut)
     }
 
     fn execute_client_write(&mut self, node: u32, key: &str, act: &Act) -> Result<(), ActError> {
@@ -338,6 +348,7 @@ impl Sim {
             );
             self.tracked_writes.push_back(watch);
             self.trim_tracked_writes();
+            self.observe_latest_write();
             self.record_client_write(node, &key);
         }
         self.execute_engine_outputs(node);
@@ -381,6 +392,10 @@ impl Sim {
                 for group in groups {
                     self.tracer.record(self.now, None, TraceEvent::Cut(group));
                 }
+                self.observe(|sim| {
+                    let nodes = sim.connections.paths.partitioned_minority();
+                    Some(Observation::Failed { kind: FailureKind::Partition, nodes })
+                });
             }
             _ => {}
         }

@@ -1,7 +1,7 @@
 //! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
 //! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
-use super::{Sim, StuckTimer};
+use super::{Observation, Sim, StuckTimer};
 use crate::host::{BACKLOG_MAX, QueuedInput};
 use crate::network::{FrameInFlight, FrameMetadata, LinkEnd};
 use crate::queue::{CloseCause, Scheduled};
@@ -112,6 +112,7 @@ impl Sim {
                         Event::Member { id, .. } => engine.share_member(id, &mut self.shared_member_records),
                         _ => {}
                     }
+                    self.observe_event(node, &event);
                     self.record_trace_event(node, TraceEvent::Node(event));
                 }
                 Output::Dial { link, address } => self.dial(node, link, &address),
@@ -197,6 +198,10 @@ impl Sim {
         let traffic = &mut self.sent_by_kind_and_cause[metadata.kind as usize][metadata.cause as usize];
         traffic.messages += 1;
         traffic.bytes += frame.len() as u64;
+        self.observe(|sim| {
+            let to = sim.connections.link(at.0)?.ends[usize::from(1 - at.1)].node;
+            Some(Observation::Sent { from: node, to, bytes: frame.len() as u64 })
+        });
         let Some(sent) = self.connections.send(at, metadata, frame, self.now, &mut self.queue) else {
             return true;
         };
@@ -337,6 +342,9 @@ impl Sim {
             self.record_trace_event(flight.from, TraceEvent::Duplicated { to, number: message_number, kind });
         }
         self.handle_input(flight.to, Input::Received { link, frame: flight.frame });
+        if kind.is_payload() {
+            self.observe(|_| Some(Observation::ReceivedWrites { node: flight.to }));
+        }
         let engine = self.hosts[flight.to].engine.as_ref();
         if let (true, Some(engine)) = (kind.is_payload(), engine) {
             let mut has_latest = false;

@@ -1,6 +1,6 @@
 //! Input queues of paused and slow processes. Queued inputs of all kinds are handled in arrival order.
 
-use super::Sim;
+use super::{FailureKind, Observation, Sim};
 use crate::act_error::ActError;
 use crate::host::QueuedInput;
 use crate::queue::Scheduled;
@@ -79,6 +79,7 @@ impl Sim {
         self.engine_mut(node)?;
         self.hosts[node].paused = true;
         self.record_trace_event(node, TraceEvent::Paused);
+        self.observe_failure(FailureKind::Pause, node);
         Ok(())
     }
 
@@ -91,6 +92,7 @@ impl Sim {
             self.queue.push((*due).max(self.now), Scheduled::Inbox { node });
         }
         self.record_trace_event(node, TraceEvent::Resumed);
+        self.observe(|_| Some(Observation::Resumed { node }));
         Ok(())
     }
 

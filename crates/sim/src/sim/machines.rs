@@ -1,6 +1,6 @@
 //! Runs the modelled machines: their checks, their consumers' requests, and the symptoms of harmful values.
 
-use super::Sim;
+use super::{FailureKind, Sim};
 use crate::machine::{
     Machine, MachineContext, MachineEvent, MachineRecord, MachineView, RolloutAgent, Timer,
 };
@@ -191,7 +191,7 @@ impl Sim {
         let has_disk = self.hosts[node].disk_journal.is_some();
         let stopped = match symptom.cuts_power() {
             true if has_disk => self.cut_power(node),
-            true => self.halt(node),
+            true => self.halt(node, FailureKind::PowerCut),
             false => self.crash(node),
         };
         stopped.expect("the node is running");

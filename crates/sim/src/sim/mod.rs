@@ -1,8 +1,9 @@
 //! The simulator. [`Sim`] advances a run, applies actions to it and exposes its state.
 //!
-//! Internally, `acts` and `infrastructure` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
+//! Internally, `acts`, `zones` and `infrastructure` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
 //! `flapping` schedules flapping links and churn, `contents` decodes frames, and `memory` retains
-//! history for inspection. `machines`, `rollouts` and `rollout_steps` run services and staged rollouts.
+//! history for inspection. `observations` supplies the measurements of a run.
+//! `machines`, `rollouts` and `rollout_steps` run services and staged rollouts.
 
 mod acts;
 mod infrastructure;
@@ -15,11 +16,16 @@ mod flapping;
 mod machines;
 mod rollouts;
 mod rollout_steps;
+mod zones;
+mod observations;
 
 pub use crate::act_error::ActError;
 pub use contents::Carried;
 use memory::RetainedFrame;
 pub use memory::Step;
+#[doc(hidden)]
+pub use observations::FailureKind;
+pub(crate) use observations::{Observation, WriteId};
 
 use crate::disk::{self, Storage};
 use crate::host::{Host, Hosts};
@@ -183,6 +189,8 @@ pub struct Sim {
     payloads_in_flight: u32,
     /// The first node whose timer kept firing without making progress, and the kind of that timer.
     first_stuck_timer: Option<StuckTimer>,
+    /// `None` unless the run is being measured.
+    observations: Option<VecDeque<Observation>>,
 }
 
 /// A timer that keeps firing without making progress.
@@ -239,6 +247,7 @@ impl Sim {
             sent_by_kind_and_cause: Box::new([[TrafficCounters::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
             first_stuck_timer: None,
+            observations: None,
             cpu: cpu::SharedCpu::default(),
             environment: MachineEnvironment::default(),
             scenario,

@@ -41,6 +41,10 @@ mod links;
 mod black_holes;
 /// Machines that stop silently.
 mod halts;
+/// Latencies of zones, and zones that are cut off.
+mod zones;
+/// The measurements of a run.
+mod report;
 /// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;
