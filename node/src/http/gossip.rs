@@ -29,7 +29,7 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor, is_le
         if is_leaf {
             return Err(JoinError::Leaf.into());
         }
-        Ok(gossip::accept(acceptor, &authenticator, Codec::ALL.len(), request)?)
+        Ok(gossip::accept(acceptor, &authenticator, &Codec::ALL, request)?)
     };
     Routes::new().get(GOSSIP_PATH, handler, policy)
 }

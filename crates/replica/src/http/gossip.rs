@@ -16,30 +16,27 @@ use hyper::{Request, Response};
 use rumormill_api::Problem;
 use rumormill_core::{CloseCode, Codec};
 
-/// The subprotocols, in the order of [`Codec::ALL`].
-const SUBPROTOCOLS: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
-
 /// The close reason for a browser client without a valid badge. It must fit in a close frame (123 bytes).
 const NO_BADGE: &str =
     "a browser client needs a badge: offer the one from the first message of /observe as a subprotocol";
 
-/// Responds to a request that the caller has admitted. The link can use the first `codec_count` of [`Codec::ALL`].
+/// Responds to a request that the caller has admitted. The link uses one of `codecs`.
 pub fn accept<A, B: Default>(
     acceptor: Acceptor,
     authenticator: &Authenticator,
-    codec_count: usize,
+    codecs: &[Codec],
     request: Request<A>,
 ) -> Result<Response<B>, Box<Problem>> {
     let is_page = request.headers().contains_key(header::ORIGIN);
     let peer_version = peer_version(request.headers().get(header::USER_AGENT));
     let binding = request.extensions().get::<ChannelBinding>().cloned();
-    let upgrade =
-        validate_upgrade(request, "the gossip endpoint for Rumormill nodes", &SUBPROTOCOLS[..codec_count])?;
+    let subprotocols: Vec<&str> = codecs.iter().map(|codec| codec.subprotocol()).collect();
+    let upgrade = validate_upgrade(request, "the gossip endpoint for Rumormill nodes", &subprotocols)?;
     if acceptor.is_closed() {
         let detail = "this node has stopped gossiping";
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
     }
-    let codec = Codec::ALL[upgrade.protocol_index];
+    let codec = codecs[upgrade.protocol_index];
     let remote = upgrade.remote();
     let progress = upgrade.connection_state();
     let credential = upgrade.credential();
@@ -72,14 +69,4 @@ pub fn accept<A, B: Default>(
     });
     clock::add_clock_header(answer.headers_mut());
     Ok(answer)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_codec_has_its_subprotocol() {
-        assert_eq!(SUBPROTOCOLS, Codec::ALL.map(Codec::subprotocol));
-    }
 }

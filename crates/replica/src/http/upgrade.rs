@@ -48,7 +48,7 @@ pub fn is_upgrade_requested(headers: &HeaderMap) -> bool {
 pub fn validate_upgrade<B>(
     request: Request<B>,
     what: &str,
-    supported: &'static [&'static str],
+    supported: &[&'static str],
 ) -> Result<WebSocketUpgrade, Box<Problem>> {
     let headers = request.headers();
     if !is_upgrade_requested(headers) {

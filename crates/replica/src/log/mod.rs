@@ -26,8 +26,7 @@ const WARNINGS_MAX: usize = 1_024;
 /// example after a power failure, normally connect within seconds.
 const UNREACHABLE_WARNING_AFTER: Duration = Duration::from_secs(10);
 
-/// When each recurring problem began and when it was last logged. This is global because a process has one
-/// log.
+/// When each recurring problem began and when it was last logged. This is global, because a process has one log.
 static WARNINGS: LazyLock<Mutex<HashMap<String, RepeatedWarning>>> = LazyLock::new(Mutex::default);
 
 #[derive(Debug, Clone, Copy)]

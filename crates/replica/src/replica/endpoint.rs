@@ -32,7 +32,7 @@ struct Routes {
     acceptor: Acceptor,
     access: AccessRules,
     authenticator: Authenticator,
-    codec_count: usize,
+    codecs: &'static [Codec],
     #[cfg(feature = "dashboard")]
     dashboard: Option<Dashboard>,
 }
@@ -45,7 +45,7 @@ impl Endpoint {
             acceptor,
             access: AccessRules::default(),
             authenticator: Authenticator::new(None, None, Protection::Loopback),
-            codec_count: Codec::ALL.len(),
+            codecs: &Codec::ALL,
             #[cfg(feature = "dashboard")]
             dashboard: None,
         }))
@@ -62,7 +62,7 @@ impl Endpoint {
             access,
             authenticator: replica.shared.authenticator.clone(),
             // The comparison of clusters needs the binary codec.
-            codec_count: 1,
+            codecs: &[Codec::Postcard],
             #[cfg(feature = "dashboard")]
             dashboard: Some(Dashboard::new(replica)),
         }))
@@ -126,7 +126,7 @@ impl Routes {
         if request.uri.path() == GOSSIP_PATH {
             permissions.check(AllowedClients::KeyHolders, AffectedKeys::Unlimited)?;
             let request = Request::from_parts(request, ());
-            return gossip::accept(self.acceptor.clone(), &self.authenticator, self.codec_count, request);
+            return gossip::accept(self.acceptor.clone(), &self.authenticator, self.codecs, request);
         }
         #[cfg(feature = "dashboard")]
         if let Some(dashboard) = &self.dashboard {

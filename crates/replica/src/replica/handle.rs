@@ -326,9 +326,11 @@ impl<S: SendState> Replica<S> {
         // Until then, a peer that has accepted the replica may end its own first sync, and so replace the seed.
         let is_overdue = self.shared.started_at.elapsed() >= STARTUP_WAIT;
         let rejection = self.call(move |driver| {
-            let by_awaited_seed =
-                driver.dial_errors.rejection_by_awaited_seed(driver.engine()).filter(|_| is_overdue);
-            driver.dial_errors.rejection().or(by_awaited_seed).cloned()
+            let errors = &driver.dial_errors;
+            match errors.rejection() {
+                None if is_overdue => errors.rejection_by_awaited_seed(driver.engine()).cloned(),
+                rejection => rejection.cloned(),
+            }
         });
         match rejection.await? {
             Some((seed, reason)) => Err(SyncError::rejected(seed, reason)),

@@ -131,7 +131,7 @@ async fn restored_replica_that_is_rejected_serves_no_old_state_by_itself() {
 }
 
 #[tokio::test]
-async fn replica_that_loses_its_name_says_so_instead_of_serving_a_frozen_state() {
+async fn replica_that_loses_its_name_reports_it_instead_of_serving_a_frozen_state() {
     let a = start_with_data(builder("a")).await;
     let b = builder("b").join(a.url()).start().await.unwrap();
     wait_for_sum(&b, 1).await;
