@@ -3,7 +3,6 @@
 use super::link;
 use super::model::action::Action;
 use super::model::keys::{self, OTHER_ID};
-use super::model::setup_history::RuntimeSettings;
 use super::model::state::{LinkNote, Simulation};
 use super::pointer::Drag;
 use super::reload;
@@ -19,7 +18,7 @@ use crate::viewer::model::keys::{RING_ID, intent, is_shortcut};
 use crate::viewer::model::view_query::ViewQuery;
 use crate::viewer::panel::picture_panel::Pointer;
 use crate::viewer::picture::overlay::Overlay;
-use crate::viewer::picture::theory_line::{self, TheoryLine};
+use crate::viewer::picture::theory_line::TheoryLine;
 use crate::viewer::url::Url;
 use crate::worker::batch::Band;
 use std::rc::Rc;
@@ -286,7 +285,7 @@ impl Lab {
             Report::Frame(frame) => {
                 needs_render = self.driver.show_frame(*frame, &mut self.sim);
                 if needs_render {
-                    self.theory = self.predict().map(Rc::new);
+                    self.theory = self.sim.theory().map(Rc::new);
                 }
                 self.request_record();
             }
@@ -299,14 +298,6 @@ impl Lab {
             }
         }
         needs_render
-    }
-
-    /// Predicts the propagation of the latest write, from the settings that were in effect at its time.
-    fn predict(&self) -> Option<TheoryLine> {
-        let latest = &self.sim.viewer.latest;
-        let RuntimeSettings { tuning, network } =
-            self.sim.settings_at(latest.spread.since_us.unwrap_or(latest.now_us))?;
-        theory_line::line(latest.spread.up, &tuning, &network, latest.spread.has_cuts())
     }
 
     /// Applies the visibility and the theme. Also applies the URL query if something other than this component

@@ -31,14 +31,10 @@ impl Lab {
     pub(super) fn render(&self, ctx: &Context<Self>) -> Html {
         let sim = &self.sim;
         let on = &ctx.link().callback(Msg::Action);
-        let notices = match (sim.memory_warning(), &sim.link_note) {
-            (Some(warning), _) => start_confirmation(warning, on),
-            (None, Some(note)) => link_note(note, sim.viewer.playback.seeking_link, on),
-            (None, None) => Html::default(),
-        };
+        let notices = sim.memory_warning().map(|warning| start_confirmation(warning, on)).unwrap_or_default();
         let slots = Slots {
             summary: summary(sim),
-            banner: banner(sim),
+            banner: banner(sim, on),
             notices,
             picture: picture(sim, on),
             side: side(sim, ctx, on),
@@ -53,13 +49,18 @@ impl Lab {
     }
 }
 
-fn banner(sim: &Simulation) -> Html {
+fn banner(sim: &Simulation, on: &Callback<Action>) -> Html {
     html! {
-        if let Some(description) = &sim.origin.model_description {
-            <p class="lab-model" data-testid="lab-model">
-                <b>{ "This is a model, not a prediction. " }</b>{ description }
-            </p>
-        }
+        <>
+            if !sim.viewer.is_held && let Some(note) = &sim.link_note {
+                { link_note(note, sim.viewer.playback.seeking_link, on) }
+            }
+            if let Some(description) = &sim.origin.model_description {
+                <p class="lab-model" data-testid="lab-model">
+                    <b>{ "This is a model, not a prediction. " }</b>{ description }
+                </p>
+            }
+        </>
     }
 }
 

@@ -163,7 +163,7 @@ pub struct Spread {
     pub up: u32,
     /// The time at which the last running node received the latest write; `None` until all have it.
     pub complete_us: Option<u64>,
-    /// The maximum number of hops that the latest write took to reach a node.
+    /// The maximum number of hops that the latest write took to reach a running node.
     pub hops: u32,
     /// Whether all running nodes have the same state.
     pub converged: bool,

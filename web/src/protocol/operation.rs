@@ -240,6 +240,11 @@ pub fn is_fault(operation: &Operation) -> bool {
     }
 }
 
+/// Returns `true` if the operation changes the gossip or network settings.
+pub fn changes_settings(operation: &Operation) -> bool {
+    matches!(operation, Operation::Tune(_) | Operation::Network(_))
+}
+
 /// Returns `true` if the operation is a write.
 pub fn is_write(operation: &Operation) -> bool {
     matches!(

@@ -99,20 +99,17 @@ impl Simulation {
         self.start()
     }
 
-    /// Applies new values from the settings panel. If the simulation is still waiting at its start, it
+    /// Applies the valid values from the settings panel. If the simulation is still waiting at its start, it
     /// restarts with them. Otherwise only the gossip and network settings are applied to the running cluster.
     pub(crate) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.settings.changed |= setup != self.settings.setup;
         self.settings.setup = setup;
-        let requested = match self.settings.setup.scenario() {
-            Ok(requested) => requested,
-            Err(errors) => {
-                self.settings.errors = errors;
-                return Vec::new();
-            }
-        };
-        self.settings.errors.clear();
-        self.settings.history.record(&self.settings.setup);
+        let valid = self.validate_setup();
+        let Ok(requested) = valid.scenario() else { return Vec::new() };
+        if !self.settings.errors.is_empty() && self.viewer.scenario() == Some(&requested) {
+            return Vec::new();
+        }
+        self.settings.history.record(&valid);
         if self.viewer.is_held || (self.viewer.is_fresh() && !self.viewer.playback.playing) {
             return self.start();
         }
@@ -129,29 +126,23 @@ impl Simulation {
         operations.into_iter().flat_map(|operation| self.perform(operation)).collect()
     }
 
-    /// Starts a new, paused simulation with the values in the settings panel.
+    /// Starts a new, paused simulation with the valid values in the settings panel.
     pub(crate) fn start(&mut self) -> Vec<Command> {
         self.start_with(None)
     }
 
     /// Like [`Self::start`], but plays `script`, if there is one, instead of the operations of the preset or link.
     pub(super) fn start_with(&mut self, script: Option<Vec<TimedOperation>>) -> Vec<Command> {
-        let scenario = match self.settings.setup.scenario() {
-            Ok(scenario) => scenario,
-            Err(errors) => {
-                self.settings.errors = errors;
-                return Vec::new();
-            }
-        };
-        self.settings.errors.clear();
-        self.settings.initial = self.settings.setup.clone();
+        let valid = self.validate_setup();
+        let Ok(scenario) = valid.scenario() else { return Vec::new() };
+        self.settings.initial = valid;
         let view_kind =
             presets::find(self.origin.preset).and_then(|preset| preset.view_kind).unwrap_or_default();
         let source = Source::Simulation(Box::new(scenario.clone()));
         self.viewer.open(self.viewer.run + 1, source, view_kind);
         self.script = script.unwrap_or_else(|| self.script_for(scenario.nodes));
         sort_by(&mut self.script, |a, b| a.at_us.cmp(&b.at_us));
-        self.settings.history.start_run(&self.settings.setup);
+        self.settings.history.start_run(&self.settings.initial);
         let start = SimCommand::Start {
             run: self.viewer.run,
             scenario: Box::new(scenario),

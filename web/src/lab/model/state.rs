@@ -4,7 +4,7 @@
 use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
-use crate::protocol::operation::is_write;
+use crate::protocol::operation::{changes_settings, is_write};
 use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::apply_frame::FrameSink;
@@ -107,6 +107,7 @@ impl Simulation {
             Action::Restore(saved) => return self.restore(*saved),
             Action::TakeOver(handoff) => return self.take_over(*handoff),
             Action::Edit(edit) => return self.set_up(self.settings.setup.clone().edited(edit)),
+            Action::NewRun if !self.settings.errors.is_empty() => {}
             Action::NewRun | Action::StartOver => return self.start(),
             Action::ConfirmStart => return self.confirm_start(),
             Action::NewSeed(seed) => {
@@ -169,17 +170,18 @@ impl Simulation {
         if frame.run != self.viewer.run {
             return false;
         }
-        // Overwrite the settings panel only after a seek, a scripted operation, or while replaying the past. At other
+        // Overwrite the settings panel only after a seek, a scripted change, or while replaying the past. At other
         // times, the panel may contain an edit that the worker has not applied yet.
         let was_in_past = self.viewer.latest.now_us < self.viewer.latest.end_us;
         let has_jumped =
             frame.branch_update.is_some() || frame.restored_us.is_some() || self.viewer.playback.seeking_link;
-        let has_played_script = frame.script.is_none() && !frame.applied_operations.is_empty();
+        let has_scripted_settings = frame.script.is_none()
+            && frame.applied_operations.iter().any(|timed| changes_settings(&timed.operation));
         if let Some(script) = frame.script.take() {
             self.script = script;
         }
         let needs_render = self.viewer.apply_frame(frame);
-        if was_in_past || has_jumped || has_played_script {
+        if was_in_past || has_jumped || has_scripted_settings {
             self.sync_settings();
         }
         needs_render

@@ -778,3 +778,37 @@ fn preset_does_not_overwrite_a_write_of_the_user() {
     pair.dispatch(Action::Try(QuickAction::Write));
     assert_eq!(pair.sim.script().len(), 2, "the preset writes another key");
 }
+
+#[test]
+fn invalid_field_does_not_block_the_others() {
+    for (field, played_us) in [(Field::Nodes, 0), (Field::Nodes, 100_000), (Field::Latency, 100_000)] {
+        let mut pair = Pair::new();
+        pair.play_to(played_us);
+        pair.dispatch(Action::Edit(Edit::Type(field, "many".into())));
+        for action in [Action::Edit(Edit::Strategy(Strategy::Tree)), Action::StartOver] {
+            pair.dispatch(action);
+            assert_eq!(pair.sim.viewer.strategy(), Some(Strategy::Tree));
+            assert_eq!(pair.sim.viewer.nodes(), 50);
+            assert!(pair.sim.settings.errors.contains_key(&field));
+        }
+        assert_eq!(pair.sim.viewer.latest.now_us, 0);
+    }
+}
+
+#[test]
+fn chart_fits_the_selected_write() {
+    let mut pair = Pair::new();
+    let range = |pair: &Pair| (pair.sim.viewer.range().start_us, pair.sim.viewer.range().span_us);
+    pair.dispatch(ViewAction::FitWrite);
+    assert_eq!(range(&pair), (0, 5_000_000), "there is no write yet");
+    pair.play_to(550_000);
+    assert_eq!(range(&pair), (500_000, 250_000));
+    pair.play_to(2_000_000);
+    let took_us = pair.sim.viewer.latest.spread.complete_us.expect("all nodes have the write") - 500_000;
+    pair.dispatch(Action::Try(QuickAction::Write));
+    assert_eq!(range(&pair), (2_000_000, 250_000));
+    pair.dispatch(ViewAction::ByWrite(Some(1)));
+    assert_eq!(range(&pair), (500_000, took_us * 5 / 4));
+    pair.dispatch(ViewAction::FitWrite);
+    assert_eq!(range(&pair), (0, 5_000_000));
+}

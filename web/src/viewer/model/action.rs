@@ -39,6 +39,8 @@ pub enum ViewAction {
     ToEnd,
     /// Zooms or pans the timeline of a recording.
     Zoom(Zoom),
+    /// Fits the timeline of a simulation to the selected write, or shows the whole run again.
+    FitWrite,
     /// Enables or disables slow motion while messages are in flight.
     SlowMotion(bool),
     /// Sets the playback speed, as a base-10 exponent: 0 is real time and -1 is ten times slower.

@@ -32,6 +32,7 @@ impl Viewer {
             ViewAction::Zoom(zoom) => {
                 self.playback.zoom = Some(self.range().zoomed(zoom, self.latest.now_us, self.scale_us()));
             }
+            ViewAction::FitWrite => self.display.fits_write = !self.display.fits_write,
             ViewAction::SlowMotion(slow_motion) => self.playback.slow_motion = slow_motion,
             ViewAction::Speed(speed) => self.playback.speed = speed.clamp(SPEED_MIN, SPEED_MAX),
             ViewAction::Select(node) => return self.select(node),

@@ -18,5 +18,6 @@ pub mod status;
 pub mod time_scale;
 pub mod views;
 pub mod zones;
+pub mod write_period;
 pub mod zoom;
 pub mod wait;

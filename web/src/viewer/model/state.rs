@@ -79,6 +79,8 @@ pub struct Display {
     pub side: Side,
     /// Whether the time bar shows the buttons for stepping through events and rounds.
     pub shows_step_buttons: bool,
+    /// Whether the time bar shows only the period in which the selected write spreads.
+    pub fits_write: bool,
     /// Whether nodes are drawn with their status in the selected node's member list, instead of their actual
     /// state.
     pub member_statuses: bool,
@@ -267,7 +269,8 @@ impl Viewer {
 
     /// Returns the time range that the time bar shows.
     pub fn range(&self) -> TimeRange {
-        self.playback.zoom.unwrap_or(TimeRange { start_us: 0, span_us: self.scale_us() })
+        let whole = TimeRange { start_us: 0, span_us: self.scale_us() };
+        self.playback.zoom.or_else(|| self.fitted_range()).unwrap_or(whole)
     }
 
     /// Returns the Unix time of time 0, if a recording with clock times is open.

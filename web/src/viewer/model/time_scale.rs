@@ -1,5 +1,6 @@
 //! Computes the time bar's scale, its labels, and the marks that show where alternative histories begin.
 
+use super::zoom::TimeRange;
 use crate::format::seconds;
 use crate::protocol::Branch;
 
@@ -28,12 +29,12 @@ fn recorded_span_us(end_us: u64) -> u64 {
 
 /// Returns the times at which the current history diverges from its parent, and at which other histories
 /// diverge from it. Each is a percentage of the time bar's width.
-pub fn forks(branches: &[Branch], current: u32, span_us: u64) -> Vec<f64> {
+pub fn forks(branches: &[Branch], current: u32, range: TimeRange) -> Vec<f64> {
     let begins_here = |(at, branch): &(usize, &Branch)| {
         branch.parent == Some(current) || (*at as u32 == current && branch.parent.is_some())
     };
-    let percent = |at_us: u64| (at_us as f64 / span_us.max(1) as f64 * 100.0).min(100.0);
-    branches.iter().enumerate().filter(begins_here).map(|(_, branch)| percent(branch.from_us)).collect()
+    let related = branches.iter().enumerate().filter(begins_here);
+    related.filter_map(|(_, branch)| Some(range.position(branch.from_us)? * 100.0)).collect()
 }
 
 pub fn branch_label(branch: &Branch) -> String {
@@ -75,8 +76,10 @@ mod tests {
             branch("crash n12", Some(0), 2_000_000),
             branch("heal", Some(1), 3_000_000),
         ];
-        assert_eq!(forks(&branches, 0, 5_000_000), [40.0]);
-        assert_eq!(forks(&branches, 1, 5_000_000), [40.0, 60.0], "its own fork point and its child's");
+        let range = TimeRange { start_us: 0, span_us: 5_000_000 };
+        assert_eq!(forks(&branches, 0, range), [40.0]);
+        assert_eq!(forks(&branches, 1, TimeRange { start_us: 2_500_000, span_us: 1_000_000 }), [50.0]);
+        assert_eq!(forks(&branches, 1, range), [40.0, 60.0], "its own fork point and its child's");
         assert_eq!(branch_label(&branches[1]), "crash n12 at 2.000 s");
         assert_eq!(value_text(1_000_000, 2_000_000), "1.000 s of 2.000 s played");
     }

@@ -85,8 +85,10 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                 <div class="legends">
                     if props.view_kind.has_positions() {
                         { legend(false, props.has_unknown) }
-                        { role_legend(&props.uplinks, props.has_failing_service) }
-                        { path_legend(props.fault_symbols) }
+                        <div class="legend-group">
+                            { role_legend(&props.uplinks, props.has_failing_service) }
+                            { path_legend(props.fault_symbols) }
+                        </div>
                     } else if props.view_kind == ViewKind::Writes {
                         { writes_legend() }
                     } else if props.view_kind.is_matrix() {

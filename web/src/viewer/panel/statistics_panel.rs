@@ -10,6 +10,9 @@ use crate::viewer::panel::navigation::back;
 use crate::viewer::picture::theory_line::TheoryLine;
 use yew::prelude::*;
 
+const NO_FORMULA: &str = "No formula covers this write. The formulas assume constant settings, one zone, and no loss, \
+    faults or throttling. Random gossip also needs a fanout of 1. Pull and Plumtree have no formula.";
+
 pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Callback<ViewAction>) -> Html {
     html! {
         <Panel title="Statistics" testid="figures" scrolls=true actions={back(on)}>
@@ -31,8 +34,10 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
                         <h3>{ "Theoretical model" }</h3>
                         <p class="field-hint"><i class="key key-theory"></i>{ &theory.summary }</p>
                         <p class="field-hint">{ theory.formula }</p>
-                        { for theory.caveats.iter().map(|caveat| html! { <p class="field-hint">{ *caveat }</p> }) }
+                        <p class="field-hint">{ theory.assumptions }</p>
                     </section>
+                } else if !view.is_recording() {
+                    <p class="field-hint" data-testid="no-formula">{ NO_FORMULA }</p>
                 }
                 { sweep }
             </div>

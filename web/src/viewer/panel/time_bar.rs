@@ -6,7 +6,7 @@ use crate::draw::hover::Hover;
 use crate::format::{delay, group, hops, zone};
 use crate::protocol::Spread;
 use crate::ui::time_bar::{PlayButton, Step, StepButton, StepControl, TimeBar, slider, time_marker};
-use crate::ui::{ButtonKind, IconName};
+use crate::ui::{Button, ButtonKind, IconName};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
 use crate::viewer::model::state::Viewer;
@@ -64,7 +64,11 @@ pub fn time_bar(
         </p>
     };
     let zone = view.epoch_us().map(|_| html! { <small class="muted">{ " " }{ zone() }</small> });
-    let zoom = view.recording().map(|_| zoom_controls(view.range(), view.scale_us(), on));
+    let zoom = if view.is_recording() {
+        zoom_controls(view.range(), view.scale_us(), on)
+    } else {
+        fit_button(view, on)
+    };
     TimeBar {
         prefix: "",
         state,
@@ -85,12 +89,19 @@ pub fn time_bar(
         }),
         more_steps,
         controls: Html::from_iter([
-            zoom.unwrap_or_default(),
+            zoom,
             coverage,
             speed(view.playback.speed, if view.playback.playing { achieved_speed_ratio } else { None }, on),
         ]),
     }
     .html()
+}
+
+fn fit_button(view: &Viewer, on: &Callback<ViewAction>) -> Html {
+    html! {
+        <Button label="Fit the chart to the selected write" icon={IconName::ZoomIn} icon_only=true kind={ButtonKind::Quiet}
+            pressed={Some(view.display.fits_write)} testid="fit-write" onclick={on.reform(|()| ViewAction::FitWrite)} />
+    }
 }
 
 /// Renders the chart, with the time slider and the marks drawn over it.
@@ -114,8 +125,9 @@ fn chart_with_slider(
     let step_us =
         if range.span_us < view.scale_us() { (range.span_us / 1_000).clamp(1, STEP_US) } else { STEP_US };
     let on_seek = on.reform(move |offset_us| ViewAction::Seek(range.start_us + offset_us));
-    let forks = forks(&view.latest.branches, view.latest.branch, range.span_us);
-    let is_visible = !view.is_recording() || range.contains(shown_us);
+    let forks = forks(&view.latest.branches, view.latest.branch, range);
+    let can_leave_range = view.is_recording() || view.display.fits_write;
+    let is_visible = !can_leave_range || range.contains(shown_us);
     html! {
         <Hover class={if is_visible { "course" } else { "course without-thumb" }} text={values}
             on_wheel={view.recording().map(|_| on.reform(on_wheel))}>

@@ -9,6 +9,7 @@ use crate::draw::{figure::Figure, labels, layout::Point, painter::Painter};
 use crate::protocol::paths::Path;
 use crate::protocol::{Frame, Matrix, Operation, ViewData};
 use crate::viewer::model::state::Viewer;
+use crate::viewer::model::zoom::TimeRange;
 use crate::viewer::picture::chart::{self, Chart};
 use crate::viewer::picture::matrix_scene::MatrixScene;
 use crate::viewer::picture::theory_line::TheoryLine;
@@ -65,7 +66,7 @@ struct NamesKey {
 }
 
 type FrontKey = (u32, u64, u64, Option<u32>, bool, bool, bool);
-type ChartKey = (u32, u64, usize, u64, u64, bool, u32);
+type ChartKey = (u32, u64, usize, TimeRange, u64, bool, u32);
 
 /// The inputs for painting that are in neither the worker's `Frame` nor the UI state.
 #[derive(Clone, Copy, Debug)]
@@ -254,7 +255,7 @@ impl Canvases {
             view.run,
             paint_options.shown_us / 50_000,
             samples,
-            view.scale_us(),
+            view.range(),
             paint_options.revision,
             paint_options.is_dark,
             paint_options.band.map_or(0, |band| band.runs),

@@ -34,13 +34,13 @@ pub struct Chart<'a> {
     /// The fraction of running nodes that have the latest write at `now_us`; `None` if the simulation has
     /// been rewound.
     pub part_now: Option<f32>,
-    /// The time of the latest write, if any.
+    /// The time of the selected write, if any.
     pub since_us: Option<u64>,
-    /// The theoretical curve: microseconds since the latest write, and the fraction of nodes expected to have
+    /// The theoretical curve: microseconds since the selected write, and the fraction of nodes expected to have
     /// it.
     pub theory: Option<&'a [DataPoint]>,
     /// A shaded band that shows how write propagation varies across simulations with different random seeds.
-    /// Its times are relative to the latest write.
+    /// Its times are relative to the selected write.
     pub band: Option<&'a Band>,
     pub size: Size,
 }
@@ -74,7 +74,7 @@ impl<'a> Chart<'a> {
             epoch_us: view.epoch_us(),
             is_recording: view.is_recording(),
             incidents: view.recording().map_or(&[], |recorded| &recorded.incidents),
-            since_us: view.latest.spread.since_us,
+            since_us: view.selected_write_us(),
             theory: theory.map(|line| line.points.as_slice()),
             band,
             size: Size::default(),

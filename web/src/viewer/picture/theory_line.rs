@@ -19,29 +19,22 @@ pub struct TheoryLine {
     /// A sentence for the user that gives the prediction's formula and its source.
     pub formula: &'static str,
     /// The assumptions of the prediction that the simulated cluster may not meet.
-    pub caveats: Vec<&'static str>,
+    pub assumptions: &'static str,
 }
 
 /// Maximum number of gossip rounds in a predicted curve. Longer curves are truncated.
 const STEPS_MAX: u32 = 400;
 
-/// Predicts how a write spreads among `nodes` running nodes. Returns `None` if no formula covers the gossip
-/// settings.
-pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Option<TheoryLine> {
-    if nodes < 2 {
+/// Predicts how a write spreads among `nodes` nodes without faults. Returns `None` if no formula covers the gossip
+/// and network settings.
+pub fn line(nodes: u32, tuning: &Tuning, network: &Network) -> Option<TheoryLine> {
+    if nodes < 2 || network.loss_ppm > 0 {
         return None;
     }
-    let mut caveats = Vec::new();
-    if network.loss_ppm > 0 {
-        caveats.push("Assumes no message loss.");
-    }
-    if is_cut {
-        caveats.push("Assumes no partition.");
-    }
     match tuning.strategy {
-        Strategy::Hybrid => Some(ranges(nodes, tuning, network, caveats)),
-        Strategy::Tree => tree(nodes, tuning, network, caveats),
-        Strategy::Random => random(nodes, tuning, caveats),
+        Strategy::Hybrid => Some(ranges(nodes, tuning, network)),
+        Strategy::Tree => tree(nodes, tuning, network),
+        Strategy::Random => random(nodes, tuning),
         // Plumtree builds its broadcast tree from the order in which messages happen to arrive, so no formula
         // gives the tree's depth.
         Strategy::Plumtree => None,
@@ -50,7 +43,7 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
 
 /// Predicts range-based broadcast, in which each member receives the write once, from the parent given by
 /// [`senders`].
-fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'static str>) -> TheoryLine {
+fn ranges(nodes: u32, tuning: &Tuning, network: &Network) -> TheoryLine {
     let mut hops = vec![0_u32; nodes as usize];
     for (distance, sender) in senders(nodes, tuning.links_max).into_iter().enumerate().skip(1) {
         hops[distance] = hops[sender as usize] + 1;
@@ -58,7 +51,6 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'sta
     let most = hops.iter().copied().max().unwrap_or(0);
     let reached = |hop: u32| hops.iter().filter(|hops| **hops <= hop).count() as f32 / nodes as f32;
     let latency_us = network.latency.median().as_micros();
-    caveats.push(OF_EACH_HOP);
     TheoryLine {
         points: (0..=most).map(|hop| DataPoint::new(u64::from(hop) * latency_us, reached(hop))).collect(),
         summary: format!(
@@ -68,19 +60,18 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'sta
         ),
         formula: "Each message assigns its receiver a range of nodes to forward to. Each of n nodes receives \
             the write once, in about log₁₀ n hops.",
-        caveats,
+        assumptions: OF_EACH_HOP,
     }
 }
 
-/// The caveat shown for predictions that multiply a hop count by the latency.
-const OF_EACH_HOP: &str = "Assumes the median latency on every hop, established links, and one zone.";
+/// The assumptions of a prediction that multiplies a hop count by the latency.
+const OF_EACH_HOP: &str = "Assumes the median latency on every hop, and established links.";
 
-fn tree(
-    nodes: u32,
-    tuning: &Tuning,
-    network: &Network,
-    mut caveats: Vec<&'static str>,
-) -> Option<TheoryLine> {
+/// The assumptions of a prediction that counts rounds.
+const OF_EACH_ROUND: &str =
+    "Assumes that all nodes gossip in step, and that an exchange ends within its round.";
+
+fn tree(nodes: u32, tuning: &Tuning, network: &Network) -> Option<TheoryLine> {
     let hops = theory::tree_hops(nodes, tuning.arity)?;
     let latency_us = network.latency.median().as_micros();
     let mut points = vec![DataPoint::new(0, 1.0 / nodes as f32)];
@@ -91,7 +82,6 @@ fn tree(
         reached = reached.saturating_add(row).min(u64::from(nodes));
         points.push(DataPoint::new(u64::from(hop) * latency_us, reached as f32 / nodes as f32));
     }
-    caveats.push(OF_EACH_HOP);
     Some(TheoryLine {
         points,
         summary: format!(
@@ -100,27 +90,23 @@ fn tree(
             group(theory::tree_messages(nodes, tuning.arity))
         ),
         formula: "Each node forwards to its k children, so a write reaches n nodes within ⌈log n / log k⌉ hops.",
-        caveats,
+        assumptions: OF_EACH_HOP,
     })
 }
 
-fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option<TheoryLine> {
+fn random(nodes: u32, tuning: &Tuning) -> Option<TheoryLine> {
     let rounds = theory::rounds(tuning.mode, nodes)?;
-    if tuning.fanout == 0 {
+    if tuning.fanout != 1 {
         return None;
     }
-    if tuning.fanout != 1 {
-        caveats.push("The formula assumes a fanout of 1; the curve uses the configured fanout.");
-    }
     let n = f64::from(nodes);
-    let fanout = f64::from(tuning.fanout);
     let mut informed = 1.0 / n;
     let mut points = vec![DataPoint::new(0, informed as f32)];
     for round in 1..=STEPS_MAX {
         // A node still lacks the write after this round only if no peer pushes the write to it. If pull is
-        // enabled, all the peers that the node contacts must also lack the write.
-        let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
-        let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
+        // enabled, the peer that the node contacts must also lack the write.
+        let not_pushed = pow(1.0 - 1.0 / n, n * informed);
+        let not_pulled = if tuning.mode.pulls() { 1.0 - informed } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;
         points.push(DataPoint::new(u64::from(round) * tuning.interval_us.as_micros(), informed as f32));
         if (1.0 - informed) * n < 0.5 {
@@ -140,7 +126,7 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
         points,
         summary: format!("{}: about {rounds:.1} rounds", title(tuning.mode)),
         formula,
-        caveats,
+        assumptions: OF_EACH_ROUND,
     })
 }
 
@@ -157,7 +143,7 @@ mod tests {
     use super::*;
 
     fn of(nodes: u32, tuning: Tuning) -> Option<TheoryLine> {
-        line(nodes, &tuning, &Network::default(), false)
+        line(nodes, &tuning, &Network::default())
     }
 
     #[test]
@@ -174,13 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn push_pull_and_larger_fanout_are_faster() {
-        let rounds = |mode, fanout| {
-            let tuning = Tuning { strategy: Strategy::Random, mode, fanout, ..Tuning::default() };
+    fn push_pull_is_faster_than_push() {
+        let rounds = |mode| {
+            let tuning = Tuning { strategy: Strategy::Random, mode, ..Tuning::default() };
             of(500, tuning).expect("there is a formula").points.len()
         };
-        assert!(rounds(Mode::PushPull, 1) < rounds(Mode::Push, 1));
-        assert!(rounds(Mode::Push, 3) < rounds(Mode::Push, 1));
+        assert!(rounds(Mode::PushPull) < rounds(Mode::Push));
     }
 
     #[test]
@@ -199,6 +184,7 @@ mod tests {
         assert_eq!(of(9, Tuning { fanout: 0, ..random }), None);
         assert_eq!(of(9, Tuning { strategy: Strategy::Tree, arity: 1, ..random }), None);
         let lossy = Network { loss_ppm: 1, ..Network::default() };
-        assert_eq!(line(9, &random, &lossy, true).expect("the line is drawn").caveats.len(), 2);
+        assert_eq!(line(9, &random, &lossy), None);
+        assert_eq!(of(9, Tuning { fanout: 3, ..random }), None);
     }
 }

@@ -38,14 +38,24 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
     let mut instances: Map<(&NodeId, &str), Severity> = Map::new();
     let mut outages: Map<(&str, Severity), Outage<'_>> = Map::new();
     let mut incidents: Vec<Incident> = Vec::new();
+    // The latest crash, and the number of incidents before it.
+    let mut last_crash: Option<(&TraceRecord, usize)> = None;
     for record in records {
         let (severity, text) = match (&record.event, &record.node) {
             (TraceEvent::Crashed, Some(node)) => {
                 members.or_default(node).0 = Severity::Critical;
+                last_crash = Some((record, incidents.len()));
                 (Severity::Critical, format!("{node} crashed"))
             }
             (TraceEvent::Started { .. } | TraceEvent::Recovered { .. }, Some(node)) => {
                 members.remove(&node);
+                // The simulator records a planned restart as a crash and a start at the same instant.
+                if let Some((crash, index)) = last_crash.take()
+                    && (crash.at, &crash.node) == (record.at, &record.node)
+                    && index + 1 == incidents.len()
+                {
+                    incidents.pop();
+                }
                 continue;
             }
             (TraceEvent::Node(Event::Member { id, incarnation, status, was }), _) => {

@@ -192,6 +192,8 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         let arrival_times = watch.iter().flatten().map(|delivery| delivery.at.as_micros());
         arrival_times.max()
     });
+    // Like the other figures, the hops describe only the nodes that have the write now.
+    let hops = latest.into_iter().flat_map(|watch| watch.iter().flatten()).map(|delivery| delivery.hops);
     let mut engines = sim.iter().filter_map(|view| view.engine);
     Spread {
         since_us: latest.map(|watch| watch.at.as_micros()),
@@ -199,7 +201,7 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         informed,
         up,
         complete_us: last_us,
-        hops: latest.map_or(0, |watch| watch.hops_max()),
+        hops: hops.max().unwrap_or(0),
         converged: sim.is_converged(),
         pending: sim.has_pending_data(),
         has_anti_entropy: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),

@@ -189,6 +189,32 @@ mod tests {
         assert_eq!(run.sim.watches().count(), 6);
     }
 
+    /// Returns a preset at the time `at_us`, and its recording.
+    fn recorded_preset(name: &str, at_us: u64) -> (Timeline, Recording) {
+        let preset = presets::find(name).expect("the preset exists");
+        let scenario = preset.setup.scenario().expect("presets are valid");
+        let lines = rerun(scenario.clone(), &preset.script, at_us, true).expect("a valid run").lines;
+        let mut recording = Recording::open(1, String::new(), lines.as_bytes()).expect("a valid recording");
+        recording.seek(at_us);
+        let mut timeline = Timeline::new(1, scenario, preset.script.clone()).expect("the run starts");
+        timeline.advance(at_us, u32::MAX, || false);
+        (timeline, recording)
+    }
+
+    #[test]
+    fn recording_counts_the_same_hops_after_crashes() {
+        let (mut timeline, mut recording) = recorded_preset("mass-restart", 3_500_000);
+        let options = ReportOptions::default();
+        assert_eq!(recording.frame(&options).spread.hops, frames::frame(&mut timeline, &options).spread.hops);
+    }
+
+    #[test]
+    fn restart_as_an_outbound_only_node_is_no_crash() {
+        let (_, recording) = recorded_preset("nat", 13_000_000);
+        let incidents = &recording.summary().incidents;
+        assert!(incidents.iter().all(|incident| !incident.is_critical), "{incidents:?}");
+    }
+
     /// Parses a scenario file as `rumormill sim run` does.
     pub(super) fn run_of(text: &str) -> Scenario {
         let value: serde_json::Value = serde_saphyr::from_str(text).expect("valid YAML");

@@ -108,6 +108,10 @@ impl Run {
 
     /// Applies an operation now, or returns the reason for rejecting it.
     pub(super) fn perform(&mut self, operation: &Operation) -> Result<(), String> {
+        // The simulator would reject it too, but only after a change to its state that no export contains.
+        if matches!(operation, Operation::RollOut { .. }) && self.service_log.is_none() {
+            return Err("a rollout needs the simulated service".to_owned());
+        }
         let groups = match operation {
             Operation::Cut(nodes) => split(&self.groups, self.sim.nodes(), nodes)?,
             Operation::Heal => Vec::new(),

@@ -32,7 +32,7 @@ async fn hash(browser: &Browser) -> String {
 async fn run_with_acts(browser: &Browser) {
     set(browser, "preset", "partition").await;
     browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
-    rounds(browser, 2).await;
+    rounds(browser, 3).await;
     click(browser, "open-settings").await;
     set(browser, "fanout", "2").await;
     focus(browser, "ring").await;
