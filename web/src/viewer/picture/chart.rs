@@ -34,13 +34,13 @@ pub struct Chart<'a> {
     /// The fraction of running nodes that have the latest write at `now_us`; `None` if the simulation has
     /// been rewound.
     pub part_now: Option<f32>,
-    /// The time of the latest write, if any.
+    /// The time of the selected write, if any.
     pub since_us: Option<u64>,
-    /// The theoretical curve: microseconds since the latest write, and the fraction of nodes expected to have
+    /// The theoretical curve: microseconds since the selected write, and the fraction of nodes expected to have
     /// it.
     pub theory: Option<&'a [DataPoint]>,
     /// A shaded band that shows how write propagation varies across simulations with different random seeds.
-    /// Its times are relative to the latest write.
+    /// Its times are relative to the selected write.
     pub band: Option<&'a Band>,
     pub size: Size,
 }
@@ -74,7 +74,7 @@ impl<'a> Chart<'a> {
             epoch_us: view.epoch_us(),
             is_recording: view.is_recording(),
             incidents: view.recording().map_or(&[], |recorded| &recorded.incidents),
-            since_us: view.latest.spread.since_us,
+            since_us: view.selected_write_us(),
             theory: theory.map(|line| line.points.as_slice()),
             band,
             size: Size::default(),
@@ -103,11 +103,12 @@ impl<'a> Chart<'a> {
             let have = if self.is_recording { "Known to have" } else { "Have" };
             lines.push(format!("{have} the write: {} of {}", group(sample.informed), group(sample.up)));
         }
-        let since_write =
-            |points: &[DataPoint]| value_at(points, at_us.checked_sub(self.since_us?)?).map(percent);
-        lines.extend(self.theory.and_then(since_write).map(|part| format!("Theory: {part}")));
+        let since =
+            |since_us: u64, points: &[DataPoint]| value_at(points, at_us.checked_sub(since_us)?).map(percent);
+        let theory = self.since_us.zip(self.theory).and_then(|(since_us, points)| since(since_us, points));
+        lines.extend(theory.map(|part| format!("Theory: {part}")));
         if let Some([Some(low), _, Some(high)]) =
-            self.band.map(|band| band.percentiles().map(|curve| since_write(&curve)))
+            self.band.map(|band| band.percentiles().map(|curve| since(band.since_us, &curve)))
         {
             lines.push(format!("Other seeds: {low} to {high}"));
         }
@@ -121,13 +122,16 @@ impl<'a> Chart<'a> {
 /// Returns the chart's drawing layers, bottom first.
 pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let plot = chart.plot();
-    let from_write = |values: &[DataPoint]| -> Vec<Point> {
-        let Some(since_us) = chart.since_us else { return Vec::new() };
+    let from_write = |since_us: Option<u64>, values: &[DataPoint]| -> Vec<Point> {
+        let Some(since_us) = since_us else { return Vec::new() };
         let visible = values.iter().filter(|point| since_us + point.at_us <= plot.end_us);
         visible.map(|point| plot.at(since_us + point.at_us, point.value)).collect()
     };
-    let [low, median, high] =
-        chart.band.map(Band::percentiles).unwrap_or_default().map(|values| from_write(&values));
+    let [low, median, high] = chart
+        .band
+        .map(Band::percentiles)
+        .unwrap_or_default()
+        .map(|values| from_write(chart.band.map(|band| band.since_us), &values));
     let samples = chart.series.samples();
     // After a backward seek, data beyond the displayed time is dimmed.
     let end_us = chart.known_us().min(plot.end_us);
@@ -159,7 +163,7 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
             Color::Muted,
             1.0,
             Ink::Dashed(1.5),
-            Shapes::Path(from_write(chart.theory.unwrap_or_default())),
+            Shapes::Path(from_write(chart.since_us, chart.theory.unwrap_or_default())),
         ),
     ];
     layers.extend(operations(chart, &plot));

@@ -38,6 +38,7 @@ fn operations(rng: &mut Rng, timeline: &Timeline) -> Vec<Operation> {
         Operation::Delete { node, key: key() },
         Operation::Add { node, key: "tags".into(), element: value.clone() },
         Operation::Crash(node),
+        Operation::Halt(node),
         Operation::Restart(stopped),
         Operation::RestartWithData(stopped),
         Operation::Pause(node),
