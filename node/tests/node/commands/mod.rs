@@ -47,6 +47,8 @@ mod files;
 mod operations;
 /// The `bench` and `sim` commands.
 mod figures;
+/// The measurements that `sim run` prints.
+mod sim_run;
 /// Usage errors, help and exit codes.
 mod usage;
 /// Prefixes that no key can start with.

@@ -4,6 +4,7 @@
 //! UPDATE_DOCS=1 cargo test --test node reference::
 //! ```
 
+mod actions;
 mod cli;
 mod examples;
 mod http;
@@ -20,6 +21,11 @@ const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test node reference::";
 #[test]
 fn cli_reference_matches_help_output() {
     check("reference/cli.md", &cli::page());
+}
+
+#[test]
+fn action_reference_matches_the_types() {
+    check("reference/actions.md", &actions::page());
 }
 
 #[tokio::test]

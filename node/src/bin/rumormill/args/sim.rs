@@ -20,7 +20,7 @@ pub(crate) enum Sim {
         rumormill sim spread --strategy random --nodes 10,100 --mode push,pull --runs 20 --measure rounds\n  \
         rumormill sim spread --loss 0,10%,20% --strategy hybrid,plumtree --warm-up 3 --runs 10 --csv")]
     Spread(SpreadArgs),
-    /// Run a scenario with all checkers, for one or more seeds
+    /// Run a scenario with all checkers, and measure its writes, failures and traffic
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
     Run(SimRunArgs),
     /// Run random scenarios with all checkers until one finds a violation

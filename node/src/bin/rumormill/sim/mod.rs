@@ -4,6 +4,7 @@
 //! The simulator crate defines the properties. This module reads scenario files and reports the results.
 
 mod file;
+mod measurements;
 mod play;
 mod spread;
 mod spread_table;
@@ -15,6 +16,7 @@ use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, SeedResults};
 use rumormill_sim::checkers::TracedRun;
+use rumormill_sim::report::Report;
 use rumormill_sim::{Scenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -42,6 +44,9 @@ struct SimReport {
     trace_hash: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<Finding>,
+    /// Set for a single run only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    measurements: Option<Report>,
 }
 
 /// A property violation and the information needed to reproduce it.
@@ -81,13 +86,16 @@ fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
 
 fn run_single_seed(scenario: Scenario, args: &SimRunArgs) -> anyhow::Result<()> {
     let started = Instant::now();
-    let TracedRun { checked, sim } = trace::run_traced(&scenario, args.trace.as_deref())?;
+    let TracedRun { checked, sim, report } = trace::run_traced(&scenario, args.trace.as_deref())?;
     for (timed, error) in sim.acts_refused() {
         eprintln!("the action at {} was refused: {error}", timed.at_us);
     }
     let mut summary = SeedResults { elapsed: started.elapsed(), ..SeedResults::default() };
+    if !args.json {
+        print(&measurements::format(&report, &scenario))?;
+    }
     summary.record(scenario, checked);
-    report_results(summary, Some(sim.trace_hash()), args.json)
+    report_results(summary, Some((sim.trace_hash(), report)), args.json)
 }
 
 fn with_seed(scenario: &Scenario, seed: u64) -> Scenario {
@@ -111,13 +119,21 @@ fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     report_results(play::run_seeds(seeds, until, draw), None, args.json)
 }
 
-fn report_results(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
+/// Prints the verdict. `single_run` has the trace hash and the measurements, if only one seed has run.
+fn report_results(summary: SeedResults, single_run: Option<(u64, Report)>, json: bool) -> anyhow::Result<()> {
+    let (hash, measurements) = single_run.unzip();
     let SeedResults { seed_count, settled_runs, elapsed, failure } = summary;
     let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
-    let report =
-        SimReport { seed_count, settled_runs, elapsed_seconds: elapsed.as_secs_f64(), trace_hash, failure };
+    let report = SimReport {
+        seed_count,
+        settled_runs,
+        elapsed_seconds: elapsed.as_secs_f64(),
+        trace_hash,
+        failure,
+        measurements,
+    };
     print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
     if failed { Err(anyhow!("a property was violated")) } else { Ok(()) }
 }
@@ -154,8 +170,14 @@ fn save_scenario(scenario: &Scenario, directories: &[PathBuf]) -> anyhow::Result
 }
 
 fn format_report(report: &SimReport) -> String {
-    let SimReport { seed_count: seeds, settled_runs: settled, elapsed_seconds: seconds, trace_hash, failure } =
-        report;
+    let SimReport {
+        seed_count: seeds,
+        settled_runs: settled,
+        elapsed_seconds: seconds,
+        trace_hash,
+        failure,
+        ..
+    } = report;
     let hash = trace_hash.as_ref().map(|hash| format!("trace hash {hash}\n")).unwrap_or_default();
     let early = match seeds - settled {
         0 => String::new(),
