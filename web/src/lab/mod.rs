@@ -3,12 +3,14 @@
 
 pub mod link;
 pub mod scenario_file;
+mod config_file;
 pub mod model;
 pub mod panel;
 
 mod render;
 pub mod component;
 mod pointer;
+mod reload;
 pub mod share_state;
 mod sharing;
 

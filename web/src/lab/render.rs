@@ -87,11 +87,11 @@ fn side(sim: &Simulation, ctx: &Context<Lab>, on: &Callback<Action>) -> SideSlot
         },
     };
     let node_actions = match sim.viewer.state_of_selected() {
-        Some(state) => node_actions(state, &sim.form, on),
+        Some(state) => node_actions(state, sim.viewer.zone_count() > 1, &sim.form, on),
         None => Html::default(),
     };
     let statistics = html! {
-        <Sweep plan={sim.plan()} playing={sim.viewer.playback.playing} on_band={ctx.link().callback(Msg::Band)}
+        <Sweep script={sim.script_to_sweep()} write={sim.write_to_sweep()} playing={sim.viewer.playback.playing} on_band={ctx.link().callback(Msg::Band)}
             on_open={on.reform(Action::Open)} />
     };
     SideSlots { home, node_actions, on_drop: Some(on.reform(|()| Action::DropNext)), statistics }

@@ -3,6 +3,7 @@
 use crate::handoff::Handoff;
 use crate::lab::link::Opened;
 use crate::lab::model::faults::Fault;
+use crate::lab::model::saved_run::SavedRun;
 use crate::protocol::Operation;
 use crate::setup::Edit;
 use crate::viewer::model::action::ViewAction;
@@ -32,6 +33,8 @@ pub enum Action {
     TakeOver(Box<Handoff>),
     /// Opens the simulation encoded in a shared URL, or reports why the URL is invalid.
     OpenLink(Result<Box<Opened>, String>),
+    /// Continues the run that was on the screen before the page was reloaded.
+    Restore(Box<SavedRun>),
     /// Loads the predefined simulation (preset) with this name.
     Preset(String),
     Edit(Edit),
@@ -57,6 +60,14 @@ pub enum Action {
     /// Performs an action that needs no selected node, such as a write or a network partition.
     Try(QuickAction),
     CutHalves,
+    /// Partitions the selected node's zone from the others.
+    CutZone,
+    /// Distributes the nodes evenly over this number of zones.
+    ZoneCount(u32),
+    /// Updates the text of the field for the latency between zones.
+    ZoneLatency(String),
+    /// Submits the field for the latency between zones.
+    ApplyZoneLatency,
     /// Writes the key and value from the inspector's write form on the selected node.
     Write,
     /// Deletes the key entered in the inspector's write form, on the selected node.
@@ -95,6 +106,8 @@ pub struct Form {
     pub other_node: String,
     /// The two-node fault that will be applied once the user names the second node.
     pub pending_link_fault: Option<&'static Fault>,
+    /// The latency between zones that the user has typed but not submitted yet.
+    pub zone_latency: Option<String>,
     /// The number of example values that have been suggested to the user in the `value` input field so far.
     proposal_count: usize,
 }
@@ -111,6 +124,7 @@ impl Default for Form {
             counter: "visits".into(),
             other_node: "1".into(),
             pending_link_fault: None,
+            zone_latency: None,
             proposal_count: 0,
         }
     }

@@ -80,7 +80,7 @@ mod tests {
     fn link_to_largest_preset() -> Action {
         let (mut sim, _) = Simulation::new();
         sim.dispatch(Action::Preset("ten-thousand".into()));
-        let shared = Shared { recipe: sim.recipe(), acts: Vec::new(), at_us: 5_000 };
+        let shared = Shared { recipe: sim.recipe(), acts: Vec::new(), at_us: 5_000, event: None };
         Action::OpenLink(Ok(Box::new(Opened { shared, damage_note: String::new() })))
     }
 
@@ -96,7 +96,7 @@ mod tests {
             assert!(starts(&sim.dispatch(Action::ConfirmStart)));
             assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
             assert_eq!(sim.memory_warning(), None);
-            assert_eq!(sim.sweep(), Err(crate::lab::model::state::NoSweep::Large), "the sweep would start further simulations");
+            assert_eq!(sim.script_to_sweep(), None, "the sweep would start further simulations");
             assert!(!starts(&sim.dispatch(Action::StartOver)), "each start needs a confirmation");
         }
     }
@@ -108,18 +108,24 @@ mod tests {
         sim.play_from_first_write();
         assert!(starts(&sim.dispatch(type_nodes("1000"))));
         assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
-        assert!(sim.plan().is_some());
+        assert!(sim.script_to_sweep().is_some());
         assert!(!starts(&sim.dispatch(Action::ConfirmStart)));
     }
 
     #[test]
-    fn presets_play_from_just_before_their_first_write() {
+    fn presets_play_from_just_before_their_first_write_or_partition() {
         let (mut sim, _) = Simulation::new();
         for preset in presets::all() {
             sim.dispatch(Action::Preset(preset.name.into()));
             sim.play_from_first_write();
             assert!(sim.viewer.playback.playing);
         }
-        assert_eq!(sim.viewer.playback.target_us, Some(980_000));
+        for (name, from_us) in
+            [("ten-thousand", Some(980_000)), ("partition", Some(500_000)), ("empty", None)]
+        {
+            sim.dispatch(Action::Preset(name.into()));
+            sim.play_from_first_write();
+            assert_eq!(sim.viewer.playback.target_us, from_us, "{name}");
+        }
     }
 }

@@ -10,7 +10,10 @@ pub mod keys;
 pub mod loading;
 pub mod presets;
 mod large_run;
+pub mod saved_run;
+mod zones;
 pub mod state;
+pub mod sweep;
 pub(crate) mod setup_history;
 #[cfg(test)]
 mod viewer_tests;

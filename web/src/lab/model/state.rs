@@ -5,13 +5,11 @@ use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
 use crate::protocol::operation::is_write;
-use crate::protocol::{Command, Frame, Operation, Point, SimCommand, TimedOperation, WriteLine};
+use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::apply_frame::FrameSink;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Viewer;
-use rumormill_core::Duration;
-use rumormill_sim::experiment::Write;
 
 /// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
 /// preset's write at 0.5 s.
@@ -19,6 +17,9 @@ const SHOW_FROM_US: u64 = 400_000;
 
 /// The simulated time that a preset shows before its first write.
 const LEAD_US: u64 = 20_000;
+
+/// The simulated time that a preset shows before a partition. It is longer, because such a preset plays in real time.
+const PARTITION_LEAD_US: u64 = 1_000_000;
 
 /// The name used in place of a preset name if the simulation does not come from a preset.
 pub(crate) const OWN: &str = "Custom setup";
@@ -32,13 +33,6 @@ pub enum LinkNote {
     Partly(String),
     /// The simulation in the shared URL could not be opened. The string gives the reason.
     Refused(String),
-}
-
-/// The reason why the run on the screen cannot be repeated with other seeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoSweep {
-    Large,
-    NoWrite,
 }
 
 /// The Lab's state: a viewer, and the controls of the simulation that it shows.
@@ -91,7 +85,7 @@ impl Simulation {
     /// start its simulation.
     pub fn new() -> (Self, Vec<Command>) {
         let mut sim = Self::default();
-        sim.load(&presets::all()[0]);
+        sim.load(presets::initial());
         let commands = sim.start();
         (sim, commands)
     }
@@ -100,13 +94,16 @@ impl Simulation {
         let action = action.into();
         self.viewer.dismiss_error();
         match action {
-            Action::Do(_) | Action::Fault(..) | Action::Try(_) | Action::CutHalves if self.viewer.is_held => {
+            Action::Do(_) | Action::Fault(..) | Action::Try(_) | Action::CutHalves | Action::ZoneCount(_)
+                if self.viewer.is_held =>
+            {
                 self.viewer.rejection = Some("Start the run first.".to_owned());
             }
             Action::View(action) => return self.viewer.dispatch(action),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
+            Action::Restore(saved) => return self.restore(*saved),
             Action::TakeOver(handoff) => return self.take_over(*handoff),
             Action::Edit(edit) => return self.set_up(self.settings.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
@@ -134,6 +131,10 @@ impl Simulation {
             Action::Fault(fault, node) => return self.inject_fault(fault, node),
             Action::Try(quick_action) => return self.quick_action(quick_action),
             Action::CutHalves => return self.cut_halves(),
+            Action::CutZone => return self.cut_zone(),
+            Action::ZoneCount(count) => return self.set_zone_count(count),
+            Action::ZoneLatency(text) => self.form.zone_latency = Some(text),
+            Action::ApplyZoneLatency => return self.apply_zone_latency(),
             Action::Write => return self.write(),
             Action::Increment => {
                 let key = self.form.counter.clone();
@@ -189,23 +190,6 @@ impl Simulation {
         self.script.clone()
     }
 
-    /// Returns the write that the views show: the selected one, or else the latest.
-    pub fn shown_write(&self) -> Option<&WriteLine> {
-        let writes = &self.viewer.latest.writes;
-        writes.iter().find(|write| Some(write.number) == self.viewer.selection.write).or(writes.first())
-    }
-
-    /// Returns the run on the screen and its shown write, for repeating it with other seeds.
-    pub fn sweep(&self) -> Result<Point, NoSweep> {
-        if self.is_large() {
-            return Err(NoSweep::Large);
-        }
-        let shown = self.shown_write().ok_or(NoSweep::NoWrite)?;
-        let write = Write { at_us: Duration::from_micros(shown.at_us), node: shown.node, key: shown.key.clone() };
-        let scenario = self.settings.initial.scenario().map_err(|_| NoSweep::NoWrite)?;
-        Ok(Point::Sweep { scenario: Box::new(scenario.with_seed(0)), script: self.script(), write })
-    }
-
     /// Repeats the current run, with the user's operations, under another seed.
     fn open(&mut self, seed: u64) -> Vec<Command> {
         self.settings.setup = self.settings.initial.clone().with(Field::Seed, seed.to_string());
@@ -216,8 +200,11 @@ impl Simulation {
     /// Returns `true` if the node count, the random seed or the interest in the settings panel differs from that of the running
     /// simulation.
     pub fn wants_new_run(&self) -> bool {
-        let (Ok(requested), Some(running)) = (self.settings.setup.scenario(), self.viewer.scenario()) else { return false };
-        let has_other_interest = self.settings.setup.can_lose_interest() && requested.interest != running.interest;
+        let (Ok(requested), Some(running)) = (self.settings.setup.scenario(), self.viewer.scenario()) else {
+            return false;
+        };
+        let has_other_interest =
+            self.settings.setup.can_lose_interest() && requested.interest != running.interest;
         requested.nodes != running.nodes || requested.seed != running.seed || has_other_interest
     }
 
@@ -233,12 +220,16 @@ impl Simulation {
         self.viewer.playback.is_autoplay = true;
     }
 
-    /// Plays a new run. A preset passes the time before its first write at full speed.
+    /// Plays a new run. A preset passes the time before its first write or partition at full speed.
     pub fn play_from_first_write(&mut self) {
         let is_preset = !self.origin.preset.is_empty() && !self.origin.script_is_exact;
-        let writes = self.origin.script.iter().filter(|timed| is_preset && is_write(&timed.operation));
-        let first_us = writes.map(|timed| timed.at_us).min().unwrap_or(0);
-        self.viewer.play_from(first_us.saturating_sub(LEAD_US));
+        let shown_from_us = |timed: &TimedOperation| match &timed.operation {
+            Operation::Cut(_) => Some(timed.at_us.saturating_sub(PARTITION_LEAD_US)),
+            operation if is_write(operation) => Some(timed.at_us.saturating_sub(LEAD_US)),
+            _ => None,
+        };
+        let first_us = self.origin.script.iter().filter_map(shown_from_us).min();
+        self.viewer.play_from(if is_preset { first_us.unwrap_or(0) } else { 0 });
     }
 
     /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,
@@ -248,6 +239,7 @@ impl Simulation {
         self.viewer.playback.slow_motion = true;
         self.viewer.playback.speed = REAL_TIME;
         self.viewer.playback.pause_at_us = self.viewer.playback.seek_us.take();
+        self.viewer.playback.seek_event = None;
     }
 }
 

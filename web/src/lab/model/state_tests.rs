@@ -32,6 +32,14 @@ impl Pair {
         pair
     }
 
+    /// Opens a link in a new page.
+    pub(crate) fn of_link(query: &str) -> Self {
+        let opened = read(query).expect("the query contains a run").expect("the link is valid");
+        let mut pair = Self::new();
+        pair.dispatch(Action::OpenLink(Ok(Box::new(opened))));
+        pair
+    }
+
     pub(crate) fn dispatch(&mut self, action: impl Into<Action>) {
         let commands = self.sim.dispatch(action);
         self.execute(commands);
@@ -615,9 +623,9 @@ fn branch_switch_completes_on_slow_machine() {
 }
 
 /// Returns the URL query that encodes the current simulation for sharing.
-fn link(pair: &mut Pair) -> String {
+pub(crate) fn link(pair: &mut Pair) -> String {
     let Report::Record(record) = pair.send(PlaybackCommand::Record.into()) else { panic!("a run is open") };
-    write(&Shared { recipe: pair.sim.recipe(), acts: record.log, at_us: record.now_us })
+    write(&Shared { recipe: pair.sim.recipe(), acts: record.log, at_us: record.now_us, event: record.event })
         .expect("within the size limit")
 }
 
@@ -733,10 +741,85 @@ fn another_seed_repeats_the_run_with_the_actions_of_the_user() {
     let script = pair.sim.script();
     pair.dispatch(Action::Open(7));
     assert_eq!(pair.sim.script(), script);
-    assert_eq!(pair.sim.settings.initial, presets::all()[0].setup.clone().with(Field::Seed, "7"));
+    assert_eq!(pair.sim.settings.initial, presets::initial().setup.clone().with(Field::Seed, "7"));
     pair.play(2);
     assert_eq!(pair.sim.viewer.latest.partition_sides, 2);
     assert_eq!(pair.sim.settings.setup.strategy, Strategy::Random);
     pair.dispatch(Action::StartOver);
-    assert_eq!(pair.sim.script(), presets::all()[0].script);
+    assert_eq!(pair.sim.script(), presets::initial().script);
+}
+
+#[test]
+fn link_opens_between_the_same_events_of_one_instant() {
+    let mut pair = Pair::new();
+    pair.play_to(598_000);
+    while pair.sim.viewer.latest.spread.informed < 5 {
+        pair.dispatch(ViewAction::StepEvent);
+    }
+    let query = link(&mut pair);
+    let position = |pair: &Pair| (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.spread.informed);
+    assert_eq!(position(&pair), (600_000, 5));
+    assert_eq!(position(&Pair::of_link(&query)), (600_000, 5));
+    let (without_event, _) = query.split_once("&event=").expect("the link names the event");
+    for ending in ["", "&event=1", "&event=99999999"] {
+        assert_eq!(position(&Pair::of_link(&format!("{without_event}{ending}"))), (600_000, 14));
+    }
+}
+
+#[test]
+fn preset_does_not_overwrite_a_write_of_the_user() {
+    let mut pair = Pair::new();
+    pair.dispatch(Action::Try(QuickAction::Write));
+    pair.play(1);
+    assert_eq!(pair.sim.viewer.latest.spread.since_us, Some(0));
+    assert_eq!(pair.sim.script().len(), 1);
+    pair.dispatch(Action::StartOver);
+    pair.dispatch(Action::Key("shape".into()));
+    pair.dispatch(Action::Try(QuickAction::Write));
+    assert_eq!(pair.sim.script().len(), 2, "the preset writes another key");
+}
+
+#[test]
+fn sweep_measures_the_selected_write_of_the_users_run() {
+    let mut pair = Pair::new();
+    pair.play(2);
+    pair.dispatch(Action::Try(QuickAction::Cut));
+    pair.dispatch(Action::Try(QuickAction::Write));
+    pair.play(2);
+    pair.dispatch(Action::Try(QuickAction::Heal));
+    pair.play(8);
+    let seed = pair.sim.viewer.scenario().expect("a run is open").seed;
+    let measure = |sim: &Simulation| {
+        let point = sim
+            .script_to_sweep()
+            .expect("a small run")
+            .point(&sim.write_to_sweep().expect("there are writes"));
+        point.measure(seed).expect("a valid run").all_informed_us
+    };
+    let spread = pair.sim.viewer.latest.spread;
+    let shown_us = spread.complete_us.zip(spread.since_us).map(|(end, start)| end - start);
+    assert!(shown_us > Some(2_000_000), "the write waits for the partition to heal");
+    assert_eq!(measure(&pair.sim), shown_us);
+    pair.sim.viewer.selection.write = Some(1);
+    assert!(measure(&pair.sim).is_some_and(|us| us < 1_000_000), "the preset's write precedes the partition");
+}
+
+#[test]
+fn rumor_dies_out_and_its_nodes_lose_interest() {
+    let mut pair = Pair::new();
+    let edits = [
+        Edit::Strategy(Strategy::Random),
+        Edit::Mode(rumormill_core::Mode::Push),
+        Edit::Type(Field::Interest, "1".into()),
+    ];
+    edits.into_iter().for_each(|edit| pair.dispatch(Action::Edit(edit)));
+    pair.play(40);
+    assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::DiedOut);
+    let Report::Frame(frame) = pair.send(PlaybackCommand::Report.into()) else { panic!("no frame") };
+    assert!(
+        frame
+            .marks
+            .iter()
+            .all(|mark| (mark.state == NodeState::Uninterested) == (mark.write == WriteState::Has))
+    );
 }

@@ -4,7 +4,7 @@
 //!
 //! Applying an operation in the past starts a new branch, and the old branch keeps its later history.
 
-use crate::protocol::operation::{is_write, name};
+use crate::protocol::operation::{is_write, name, overwrites};
 use crate::protocol::series::Series;
 use crate::protocol::{Branch, Operation, Sample, TimedOperation};
 use crate::setup::is_large;
@@ -256,6 +256,37 @@ impl Timeline {
     pub(super) fn step_back(&mut self) {
         self.ensure_first_snapshot();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
+        self.rewind(events);
+    }
+
+    /// Returns the number of handled events, if the time alone does not identify the playback position.
+    pub(super) fn event(&self) -> Option<u64> {
+        let now = self.run.moment();
+        // A seek to time 0 stops before the first event, and any other seek after the last event of its instant.
+        let is_ambiguous = if now.us == 0 { now.events > 0 } else { self.has_step_now() };
+        is_ambiguous.then_some(now.events)
+    }
+
+    /// Moves to the position after `events` events. The time stays the same, even if that position is at another time.
+    pub(super) fn seek_event(&mut self, events: u64) {
+        self.ensure_first_snapshot();
+        let now = self.run.moment();
+        if events < now.events {
+            self.rewind(events);
+            self.advance(now.us, u32::MAX, || false);
+        }
+        while self.run.moment().events < events && self.has_step_now() {
+            self.step();
+        }
+    }
+
+    /// Returns `true` if an event or an operation is due at the current time.
+    fn has_step_now(&self) -> bool {
+        !self.run.is_between_times() || self.next_due_us().is_some_and(|at_us| at_us <= self.run.now_us())
+    }
+
+    /// Returns to the earlier position after `events` events.
+    fn rewind(&mut self, events: u64) {
         let Some(at) = self.snapshot_before(|moment| moment.events <= events) else { return };
         self.restore(at);
         while self.run.moment().events < events {
@@ -278,8 +309,8 @@ impl Timeline {
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    /// Applies an operation at the current simulated time. If it is rejected, the reason is stored in
-    /// `pending.refused` for the next report to the UI.
+    /// Applies an operation at the current simulated time, and cancels the scripted operations that would overwrite it. If it is
+    /// rejected, the reason is stored in `pending.rejection` for the next report to the UI.
     pub(super) fn apply(&mut self, operation: Operation) {
         self.ensure_first_snapshot();
         self.pending.rejection = None;
@@ -304,9 +335,10 @@ impl Timeline {
             self.branch_off(name(&operation, &display_name), from);
         }
         let at = self.run.applied_count;
-        self.lines[self.current]
-            .log
-            .insert(at, Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
+        let log = &mut self.lines[self.current].log;
+        let planned = log.split_off(at);
+        log.push(Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
+        log.extend(planned.into_iter().filter(|entry| !overwrites(&entry.operation, &operation)));
         self.pending.script = true;
         self.note_done(operation, before);
     }
