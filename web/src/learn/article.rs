@@ -5,6 +5,7 @@ use super::figure::Figure;
 use super::model::chapter::Chapter;
 use super::model::{CHAPTERS, find};
 use crate::browser::page;
+use crate::experiments::model::questions;
 use crate::route::{self, Route, Section, encode};
 use yew::prelude::*;
 
@@ -111,8 +112,17 @@ fn section(index: usize, is_dark: bool, on_view: &Callback<usize>) -> Html {
             <p>{ chapter.explanation }</p>
             <Figure chapter={index} {is_dark} on_view={on_view.clone()} />
             <p>{ chapter.conclusion }</p>
+            { way_to_experiment(chapter) }
             { way_to_real_nodes(chapter) }
         </section>
+    }
+}
+
+fn way_to_experiment(chapter: &Chapter) -> Html {
+    let question = questions::find(chapter.follow_up).expect("each chapter names a prepared question");
+    let href = Route::to(Section::Experiments, &format!("question={}", question.name)).to_string();
+    html! {
+        <p class="learn-ways"><a {href} data-testid="learn-experiment">{ "Experiment: " }{ question.title }</a></p>
     }
 }
 

@@ -1,6 +1,7 @@
 //! The figure of a chapter: its stage and its controls. It runs only while it is in view.
 
 use super::model::CHAPTERS;
+use super::model::chapter::FIRST_SEED;
 use super::model::run::NodeAction;
 use super::player::Player;
 use crate::browser::visibility::InView;
@@ -9,9 +10,6 @@ use crate::ui::Button;
 use std::cell::RefCell;
 use std::rc::Rc;
 use yew::prelude::*;
-
-/// The random seed of the run that plays unasked. With some others, the first figure's writer begins by choosing crashed peers.
-const FIRST_SEED: u64 = 6;
 
 #[derive(Debug, PartialEq, Properties)]
 pub(super) struct FigureProps {

@@ -9,8 +9,9 @@ use std::time::Duration;
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// Each section, with the headline of its figure's result.
-const RESULTS: [(&str, &str); 7] = [
+const RESULTS: [(&str, &str); 8] = [
     ("random", "8 of 8"),
+    ("rumor", "10 of 15"),
     ("tree", "8 of 14"),
     ("both", "35 of 35"),
     ("bucket", "9 writes in 4 messages"),
@@ -123,6 +124,8 @@ async fn reduced_motion_shows_each_result_and_each_figure_fits_on_a_phone() {
         );
         let way_to_real_nodes = format!("[data-testid=section-{section}] [data-testid=learn-real]");
         browser.text(&way_to_real_nodes, |text| text.contains("rumormill demo --")).await;
+        let way_to_experiment = format!("[data-testid=section-{section}] a[href^='#/experiments?question=']");
+        browser.text(&way_to_experiment, |text| text.starts_with("Experiment: ")).await;
     }
     browser.assert_quiet_console().await;
 }

@@ -22,6 +22,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     ],
     conclusion: "The broadcast loses a branch, just as the tree did. But the nodes of that branch soon compare their data with a \
         peer, and fetch what they lack. Most nodes get the speed of a tree, and all get the reliability of gossip.",
+    follow_up: "strategy",
     difference: "Real nodes run this strategy unchanged, and the demo calls it “Default”. Its cluster is so small that the \
         writer reaches most nodes directly, so a crash seldom leaves anything to repair.",
     topic: Topic::Spread,

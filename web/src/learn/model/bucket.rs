@@ -24,6 +24,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     ],
     conclusion: "While the bucket is empty, new writes wait. The next token pays for one message that carries all of them, so the \
         limit delays writes and loses none.",
+    follow_up: "fanout",
     difference: "A real node has 256 tokens and gains 128 per second, and its rounds of gossip cost tokens too. The demo’s topic \
         “Token bucket” shrinks the bucket for one burst.",
     topic: Topic::Bucket,

@@ -3,6 +3,9 @@
 use super::run::Run;
 use rumormill_api::demo::gossip::Topic;
 
+/// The random seed of the run that plays unasked. With some others, the first figure's writer begins by choosing crashed peers.
+pub(crate) const FIRST_SEED: u64 = 6;
+
 pub(crate) struct Chapter {
     /// The name in links.
     pub name: &'static str,
@@ -14,6 +17,8 @@ pub(crate) struct Chapter {
     pub experiments: &'static [Experiment],
     /// The paragraph after the figure.
     pub conclusion: &'static str,
+    /// The name of the nearest prepared question on the page Experiments.
+    pub follow_up: &'static str,
     /// How real nodes differ from the figure.
     pub difference: &'static str,
     /// The nearest topic of Live's Gossip tab, and the command that starts nodes for it.

@@ -23,6 +23,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     conclusion: "Each write has a timestamp, and a node that has seen both keeps the later one. All nodes apply the same rule, \
         so they need no vote. They may disagree for a while, but agree once all writes have arrived. This is eventual \
         consistency. Here, its price is that the earlier write is lost.",
+    follow_up: "strategy",
     difference: "These clocks are exact. Real clocks differ, so if two nodes write before either has received the other’s write, \
         the earlier one can win. In the demo, “Write A, then B” causes a conflict.",
     topic: Topic::Config,

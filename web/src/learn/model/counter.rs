@@ -26,6 +26,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     conclusion: "The counter keeps a separate total for each writer, and its value is their sum. Only one node changes each \
         total, and the others keep its newest version. Totals can therefore arrive in any order, or twice, and each increment \
         counts once. Such a type is called a conflict-free replicated data type (CRDT).",
+    follow_up: "loss",
     difference: "Real nodes count in the same way. In the demo, all of them increment at once, and you split the network yourself.",
     topic: Topic::Counter,
     command: "rumormill demo --scenario counter",

@@ -23,6 +23,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     conclusion: "A slow node looks just like a dead one, so no node can be sure. The suspicion gives it a few seconds to object. \
         If it responds in time, the suspicion is dropped. Otherwise it is marked as down. This failure detector is based on \
         SWIM.",
+    follow_up: "failure",
     difference: "The demo stops a node, whose port then refuses connections. Its peers take that as evidence of a crash, and \
         mark it as down sooner.",
     topic: Topic::Health,

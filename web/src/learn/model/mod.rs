@@ -5,6 +5,7 @@ pub(crate) mod chapter;
 pub(crate) mod spread;
 
 mod random;
+mod rumor;
 mod tree;
 mod both;
 mod bucket;
@@ -17,8 +18,9 @@ mod testing;
 
 use chapter::Chapter;
 
-pub(super) static CHAPTERS: [Chapter; 7] = [
+pub(super) static CHAPTERS: [Chapter; 8] = [
     random::CHAPTER,
+    rumor::CHAPTER,
     tree::CHAPTER,
     both::CHAPTER,
     bucket::CHAPTER,
@@ -36,6 +38,7 @@ pub(super) fn find(name: &str) -> Option<usize> {
 mod tests {
     use super::run::NodeAction;
     use super::*;
+    use crate::experiments::model::questions;
     use crate::route::{self, Route, Section};
 
     #[test]
@@ -62,6 +65,13 @@ mod tests {
             Route::parse("#/lab?story=3&v=2&run=x"),
             Some(Route::to(Section::Lab, "story=3&v=2&run=x"))
         );
+    }
+
+    #[test]
+    fn every_chapter_links_to_a_prepared_question() {
+        for chapter in &CHAPTERS {
+            assert!(questions::find(chapter.follow_up).is_some(), "{}", chapter.name);
+        }
     }
 
     #[test]

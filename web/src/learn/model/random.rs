@@ -19,6 +19,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     ],
     conclusion: "The write still reaches every running node, because it has no fixed route that could break. The price is time: \
         each step waits for a round, and the last nodes are found only by chance.",
+    follow_up: "scale",
     difference: "These nodes only send writes (push). Real nodes also fetch the writes that they lack (pull), so they finish \
         sooner.",
     topic: Topic::Spread,

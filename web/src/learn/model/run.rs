@@ -64,10 +64,15 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn new(rules: &'static Rules, nodes: u32, tuning: Tuning, seed: u64) -> Self {
+        Self::of_scenario(rules, Scenario::new(nodes).with_seed(seed).with_tuning(tuning))
+    }
+
+    /// Starts a scenario on the network of the article.
+    pub(super) fn of_scenario(rules: &'static Rules, scenario: Scenario) -> Self {
         // A link that stays open needs no further handshake, which would obscure the picture.
-        let tuning = Tuning { link_idle_us: Duration::from_secs(3_600), ..tuning };
+        let tuning = Tuning { link_idle_us: Duration::from_secs(3_600), ..scenario.tuning };
         let network = Network { latency: Latency::Fixed(LATENCY), ..Network::default() };
-        let scenario = Scenario::new(nodes).with_seed(seed).with_tuning(tuning).with_network(network);
+        let scenario = scenario.with_tuning(tuning).with_network(network);
         let mut sim = Sim::new(scenario).expect("the scenarios of the article are valid");
         sim.keep_trace(0);
         sim.set_hashing(false);

@@ -25,6 +25,7 @@ pub(super) const CHAPTER: Chapter = Chapter {
     conclusion: "An intact tree is as fast as a few messages in a row, and wastes none. But each node has one parent, so one \
         crash cuts off a whole branch. Riak Core’s tree wraps around: its bottom row forwards too. Almost every \
         node then has a second parent, at the price of twice as many messages.",
+    follow_up: "tree",
     difference: "The tree of real nodes wraps around, so that a write from any node reaches all others. They also rebuild it \
         once they have detected a failure, which these nodes never do.",
     topic: Topic::Spread,
