@@ -126,3 +126,38 @@ fn traffic_of_the_zones_adds_up_to_the_total() {
     assert_eq!(traffic.zones.iter().map(|pair| pair.messages).sum::<u64>(), traffic.messages);
     assert_eq!(traffic.bytes_per_s_and_node, traffic.bytes as f64 / 75.0);
 }
+
+/// An unoptimised `rumormill` would take minutes for this run, so the test compares the figures and not their layout.
+#[cfg(not(target_family = "wasm"))]
+#[test]
+#[ignore = "second tier"]
+fn example_of_the_manual_gives_the_documented_figures() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/scenarios.md");
+    let page = std::fs::read_to_string(path).expect("the page exists");
+    let (_, rest) = page.split_once("```yaml").expect("the page has an example");
+    let (yaml, rest) = rest.split_once("```").expect("the example has an end");
+    let value: serde_json::Value = serde_saphyr::from_str(yaml).expect("the example is YAML");
+    let scenario: Scenario = serde_json::from_value(value).expect("the example is a scenario");
+    let run = check_and_trace(&scenario, &mut |_| ()).expect("the scenario is valid");
+    assert_eq!(run.checked.violation, None);
+
+    let Report { writes, failures, false_deaths, traffic, .. } = run.report;
+    assert_eq!(false_deaths.verdicts, 0);
+    let millis = |time: Option<Duration>| time.expect("the run reaches it").as_micros() as f64 / 1e3;
+    let mut figures = vec![
+        format!("before {:.0} ms", millis(writes[0].everywhere_after_us)),
+        format!("on {} of {} nodes", writes[1].reached, writes[1].running),
+        format!("last arrival after {:.0} ms", millis(Some(writes[1].last_arrival_after_us))),
+        format!("200 to 299 {:.0} ms", millis(failures[0].suspected_after_us)),
+        format!("ms {:.1} s", millis(failures[0].down_after_us) / 1e3),
+        format!("{} messages, {} bytes", traffic.messages, traffic.bytes),
+        format!("{:.0} bytes per second", traffic.bytes_per_s_and_node),
+        format!("trace hash {:016x}", run.sim.trace_hash()),
+    ];
+    for pair in traffic.zones {
+        figures.push(format!("{} {} {} {:.0}", pair.b, pair.messages, pair.bytes, pair.bytes_per_s));
+    }
+    let documented = rest.split_whitespace().collect::<Vec<_>>().join(" ");
+    let is_documented = figures.iter().all(|figure| documented.contains(figure));
+    assert!(is_documented, "run the example again, and update the page; expected {figures:#?}");
+}
