@@ -31,8 +31,7 @@ pub struct Dependency {
 
 /// The methods behind [`State::extras`](super::State::extras). The engine has a plain alternative to each of them.
 pub trait StateExtras<Digest, Delta> {
-    /// Like [`digest`](super::State::digest), but may omit writer IDs that have no recent writes. The engine sends these
-    /// digests.
+    /// Like [`digest`](super::State::digest), but may omit writer IDs that have no recent writes. The engine sends these digests.
     fn brief_digest(&mut self, theirs: Option<&Digest>) -> Digest;
 
     /// Like [`delta_within`](super::State::delta_within), but the result may have `grown_bytes` if its usual size is smaller.
@@ -47,8 +46,7 @@ pub trait StateExtras<Digest, Delta> {
     /// Returns the number of keys for which the state with the digest `theirs` is missing a write, or the
     /// total number of keys if `theirs` is `None`.
     ///
-    /// Deleted keys count if `with_deletes` is set, which is appropriate if a peer may still store their
-    /// values.
+    /// Deleted keys count if `with_deletes` is set, which is appropriate if a peer may still store their values.
     fn lacking(&self, theirs: Option<&Digest>, with_deletes: bool) -> u64;
 
     /// Merges a repair delta during the node's first sync.
@@ -95,8 +93,7 @@ pub trait StateExtras<Digest, Delta> {
     /// Called when a message arrives from a peer.
     ///
     /// `anew` means that all links that previously delivered messages have broken. That also happens when a
-    /// virtual machine is restored from a snapshot, in which case the node's recent writes may reuse sequence
-    /// numbers.
+    /// virtual machine is restored from a snapshot, in which case the node's recent writes may reuse sequence numbers.
     ///
     /// Returns `true` if writes made since the previous contact must be sent by anti-entropy repair instead
     /// of being broadcast.
@@ -126,8 +123,7 @@ pub trait StateExtras<Digest, Delta> {
     /// Called after a merge with the peer that sent the delta, and after a local write or an expiry with `None`.
     fn on_changed(&mut self, from: Option<&NodeId>);
 
-    /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy
-    /// repair.
+    /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy repair.
     fn may_tell(&self) -> bool;
 
     /// Returns the dependencies of the local operations so far, or nothing if they have not changed since the

@@ -214,7 +214,7 @@ impl<'a> Chart<'a> {
                 let mean =
                     dot.mean().map_or_else(|| "never".to_owned(), |mean| figure(self.study.measure, mean));
                 let text = match (self.is_continuous, line.name.as_str()) {
-                    (true, "") => mean,
+                    (true, "") => format!("{}: {mean}", self.study.point_name(dot.point)),
                     (true, name) => format!("{name}: {mean}"),
                     (false, name) => name.to_owned(),
                 };

@@ -62,6 +62,8 @@ pub struct Experiments {
     own_query: AttrValue,
     selected: Option<usize>,
     shows_table: bool,
+    /// Whether the list of questions has yet to scroll to the current one.
+    has_new_question: bool,
     report: String,
 }
 
@@ -80,6 +82,7 @@ impl Component for Experiments {
             own_query: AttrValue::default(),
             selected: None,
             shows_table: false,
+            has_new_question: false,
             report: String::new(),
         };
         section.open_query(&ctx.props().query);
@@ -141,6 +144,12 @@ impl Component for Experiments {
         true
     }
 
+    fn rendered(&mut self, _ctx: &Context<Self>, _first: bool) {
+        if std::mem::take(&mut self.has_new_question) {
+            page::reveal_across(".experiments-questions [aria-current]");
+        }
+    }
+
     fn view(&self, ctx: &Context<Self>) -> Html {
         let (done, all) = self.workers.queue().progress();
         html! {
@@ -163,6 +172,7 @@ impl Component for Experiments {
 impl Experiments {
     fn open_query(&mut self, query: &str) {
         self.own_query = AttrValue::default();
+        self.has_new_question = true;
         self.link_error = None;
         if !query.is_empty() {
             match Form::parse(query) {
@@ -254,7 +264,9 @@ impl Experiments {
                 "Each cell has the means of {runs} of the real engine, and the share of nodes with the write."
             ),
             (false, false) => {
-                format!("Each point is the mean of {runs} of the real engine. The band contains 90% of them.")
+                format!(
+                    "Each point is the mean of {runs} of the real engine. The band contains at least 90% of them."
+                )
             }
         }
     }
@@ -306,7 +318,7 @@ fn refusal_notice(ctx: &Context<Experiments>, refusal: &Refusal) -> Html {
 fn command(ctx: &Context<Experiments>, text: String) -> Html {
     html! {
         <>
-            <code data-testid="experiment-command">{ text.clone() }</code>
+            <code data-testid="experiment-command">{ for text.split(' ').map(|word| html! { <><span>{ word }</span>{ " " }</> }) }</code>
             <Button label="Copy" kind={ButtonKind::Quiet} testid="experiment-copy" title="Copy the command"
                 onclick={ctx.link().callback(move |()| Msg::Copy("command", text.clone()))} />
         </>

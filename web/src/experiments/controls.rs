@@ -82,7 +82,8 @@ fn describe_cluster(form: &Form) -> String {
         } else if matches!(setting, Setting::Nodes | Setting::Strategy)
             || setting.text(&conditions) != default
         {
-            parts.push(words::value(setting, &conditions));
+            let noun = if setting == Setting::Strategy { " strategy" } else { "" };
+            parts.push(words::value(setting, &conditions) + noun);
         }
     }
     if parts.is_empty() { "defaults".to_owned() } else { parts.join(", ").to_lowercase() }

@@ -30,19 +30,18 @@ pub fn prediction(measure: Measure, conditions: &Conditions) -> Option<Predictio
         return None;
     }
     let (label, value) = match (measure, strategy) {
-        (Measure::Hops, Strategy::Tree) => {
-            ("At most ⌈log n / log arity⌉", theory::tree_hops(nodes, arity)?.into())
-        }
+        (Measure::Hops, Strategy::Tree) => ("The tree's depth", theory::tree_hops(nodes, arity)?.into()),
         (_, Strategy::Random) if !has_separate_rounds(conditions) => return None,
         (Measure::Rounds, Strategy::Random) if interest == 0 => match (mode, fanout) {
-            (Mode::Push, 1..) => ("Pittel", theory::push_rounds_with_fanout(nodes, fanout)),
-            (Mode::PushPull, 1) => ("Karp et al.", theory::push_pull_rounds(nodes)),
+            (Mode::Push, 1) => ("Pittel: log₂ n + ln n", theory::push_rounds(nodes)),
+            (Mode::Push, 2..) => ("Pittel, with fanout", theory::push_rounds_with_fanout(nodes, fanout)),
+            (Mode::PushPull, 1) => ("Karp: log₃ n + ln ln n", theory::push_pull_rounds(nodes)),
             _ => return None,
         },
         (Measure::Residue, Strategy::Random)
             if interest > 0 && nodes >= RESIDUE_NODES_MIN && conditions.warm_up == 0 =>
         {
-            ("Demers et al.", theory::residue(interest))
+            ("Demers's equation", theory::residue(interest))
         }
         _ => return None,
     };

@@ -127,7 +127,7 @@ impl Setting {
     /// Sets this setting from `text`.
     pub fn set(self, conditions: &mut Conditions, text: &str) -> Result<(), InvalidValue> {
         self.try_set(conditions, text.trim())
-            .ok_or_else(|| InvalidValue { setting: self, text: text.to_owned() })
+            .ok_or_else(|| InvalidValue { setting: self, text: text.trim().to_owned() })
     }
 
     /// Returns the setting's value, as [`set`](Self::set) accepts it.

@@ -51,7 +51,7 @@ async fn page_file_command_and_simulator_agree() {
     let csv = fs::read_to_string(downloads.file(".csv").await).expect("failed to read the file");
     let command = browser.text(&by_testid("experiment-command"), |text| !text.is_empty()).await;
     let output = settings::node_binary()
-        .args(command.split(' ').skip(1))
+        .args(command.split_whitespace().skip(1))
         .arg("--csv")
         .output()
         .expect("failed to run the binary");

@@ -109,7 +109,10 @@ impl Form {
 
     pub fn edit(&mut self, edit: Edit) {
         match edit {
-            Edit::Measure(measure) => self.choose_measure(measure),
+            Edit::Measure(measure) => {
+                self.measure = measure;
+                self.provide_measure();
+            }
             Edit::Against(setting) | Edit::Lines(Some(setting))
                 if self.constants().all(|other| other != setting) =>
             {
@@ -118,8 +121,14 @@ impl Form {
                     std::mem::swap(&mut self.against, lines);
                 }
             }
-            Edit::Against(setting) => self.against = self.start_varying(setting),
-            Edit::Lines(setting) => self.lines = setting.map(|setting| self.start_varying(setting)),
+            Edit::Against(setting) => {
+                self.against = self.start_varying(setting);
+                self.provide_measure();
+            }
+            Edit::Lines(setting) => {
+                self.lines = setting.map(|setting| self.start_varying(setting));
+                self.provide_measure();
+            }
             Edit::Type(setting, text) => match &mut self.lines {
                 _ if self.against.0 == setting => self.against.1 = text,
                 Some((varied, values)) if *varied == setting => *values = text,
@@ -130,10 +139,9 @@ impl Form {
         }
     }
 
-    /// Selects a measure, and adapts the cluster if the measure would not exist in it.
-    fn choose_measure(&mut self, measure: Measure) {
-        self.measure = measure;
-        match measure {
+    /// Adapts the cluster if the measure would not exist in it.
+    fn provide_measure(&mut self) {
+        match self.measure {
             Measure::Rounds => self.set_constant(Setting::Strategy, "random"),
             Measure::Detection if self.text(Setting::Failed) == "0%" => {
                 self.set_constant(Setting::Failed, "1%")

@@ -25,7 +25,7 @@ pub const QUESTIONS: [Question; 7] = [
     Question {
         name: "loss",
         title: "How much loss can it take?",
-        query: "measure=time&loss=0%,5%,10%,20%,30%&strategy=hybrid,random,plumtree,tree&nodes=50&warm-up=3&runs=10",
+        query: "measure=time&loss=0%,5%,10%,20%,30%&strategy=hybrid,random,plumtree,tree&nodes=50&warm-up=3&runs=20",
     },
     Question {
         name: "rumor",
@@ -35,7 +35,7 @@ pub const QUESTIONS: [Question; 7] = [
     Question {
         name: "failure",
         title: "How soon is a failure noticed?",
-        query: "measure=detection&nodes=10,20,50,100,200&failed=1%,10%,25%&runs=10",
+        query: "measure=detection&nodes=10,20,50,100&failed=1%,10%,25%&runs=10",
     },
     Question {
         name: "tree",

@@ -10,7 +10,7 @@ use rumormill_sim::Act;
 use rumormill_sim::experiment::{Conditions, Experiment, Measure, Setting};
 
 /// Maximum numbers of values on the horizontal axis and of lines. More are not legible.
-const VALUES_MAX: [usize; 2] = [20, 6];
+const VALUES_MAX: [usize; 2] = [20, 8];
 
 /// Maximum number of runs of a point.
 const RUNS_MAX: u32 = 1_000;

@@ -170,7 +170,7 @@ fn refusal_names_its_cause_or_advises_the_command() {
 }
 
 #[test]
-fn choosing_any_setting_or_measure_gives_a_valid_question() {
+fn choosing_any_setting_or_measure_gives_a_valid_question_or_names_the_conflict() {
     let edits = Setting::ALL
         .map(Edit::Against)
         .into_iter()
@@ -179,7 +179,16 @@ fn choosing_any_setting_or_measure_gives_a_valid_question() {
         for edit in edits.clone().chain(Measure::ALL.map(Edit::Measure)) {
             let mut form = Form::parse(question.query).expect("a valid link");
             form.edit(edit.clone());
-            assert!(Study::new(&form).is_ok(), "{}, {edit:?}: {:?}", question.name, Study::new(&form).err());
+            // The form cannot adapt a setting that the user varies.
+            let may_conflict =
+                form.axes().any(|(setting, _)| matches!(setting, Setting::Strategy | Setting::Interest));
+            if let Err(refusal) = Study::new(&form) {
+                assert!(
+                    may_conflict && refusal.reason.contains("strategy random"),
+                    "{}, {edit:?}: {refusal:?}",
+                    question.name
+                );
+            }
         }
     }
     let mut form = Form::default();

@@ -104,6 +104,7 @@ pub fn subject(measure: Measure) -> &'static str {
 /// Formats a value of a measure, with its unit if it has one.
 pub fn figure(measure: Measure, value: f64) -> String {
     match measure {
+        Measure::Time | Measure::Detection if value >= 999.5 => format!("{:.1} s", value / 1e3),
         Measure::Time | Measure::Detection => span((value * 1e3).round() as u64),
         Measure::Residue if value > 0.0 && value < 0.01 => format!("{:.2}%", value * 100.0),
         Measure::Residue => format!("{:.1}%", value * 100.0),

@@ -97,22 +97,22 @@ fn check_export(scenario: &Scenario, timeline: &Timeline, context: &str) {
 fn scenario_file_of_a_random_run_has_the_hash_of_the_page() {
     let mut applied_kinds = HashSet::new();
     let mut kind_count = 0;
-    for seed in 0..30 {
+    for seed in 0..40 {
         let mut rng = Rng::new(seed);
         let preset =
             presets::find(pick(&mut rng, &["first-rumor", "partition", "rollout"])).expect("a preset");
         let scenario = Scenario::new(NODES).with_seed(seed);
         let script = presets::script_for(&preset.script, NODES);
         let mut timeline = Timeline::new(1, scenario.clone(), script).expect("the run starts");
-        for step in 0..30 {
+        for step in 0..=30 {
             if step % 6 == 0 {
                 check_export(&scenario, &timeline, &format!("seed {seed}, step {step}"));
+                applied_kinds.extend(
+                    timeline.series().operations().iter().map(|timed| discriminant(&timed.operation)),
+                );
             }
             act(&mut rng, &mut timeline);
         }
-        check_export(&scenario, &timeline, &format!("seed {seed}"));
-        applied_kinds
-            .extend(timeline.series().operations().iter().map(|timed| discriminant(&timed.operation)));
         kind_count = operations(&mut rng, &timeline).len();
     }
     assert_eq!(applied_kinds.len(), kind_count, "each kind of operation was accepted at least once");

@@ -47,6 +47,9 @@ struct SimReport {
     /// Set for a single run only.
     #[serde(skip_serializing_if = "Option::is_none")]
     measurements: Option<Report>,
+    /// Whether nodes can lose interest, so that they need not converge.
+    #[serde(skip)]
+    is_mongering: bool,
 }
 
 /// A property violation and the information needed to reproduce it.
@@ -122,7 +125,7 @@ fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
 /// Prints the verdict. `single_run` has the trace hash and the measurements, if only one seed has run.
 fn report_results(summary: SeedResults, single_run: Option<(u64, Report)>, json: bool) -> anyhow::Result<()> {
     let (hash, measurements) = single_run.unzip();
-    let SeedResults { seed_count, settled_runs, elapsed, failure } = summary;
+    let SeedResults { seed_count, settled_runs, is_mongering, elapsed, failure } = summary;
     let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
@@ -133,6 +136,7 @@ fn report_results(summary: SeedResults, single_run: Option<(u64, Report)>, json:
         trace_hash,
         failure,
         measurements,
+        is_mongering,
     };
     print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
     if failed { Err(anyhow!("a property was violated")) } else { Ok(()) }
@@ -181,6 +185,7 @@ fn format_report(report: &SimReport) -> String {
     let hash = trace_hash.as_ref().map(|hash| format!("trace hash {hash}\n")).unwrap_or_default();
     let early = match seeds - settled {
         0 => String::new(),
+        _ if report.is_mongering => "; rumor mongering is not checked for convergence".to_owned(),
         early => format!("; {early} ended too early to check convergence"),
     };
     let ran = format!("{hash}{seeds} seeds in {seconds:.1} s{early}");

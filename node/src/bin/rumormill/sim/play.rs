@@ -16,6 +16,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct SeedResults {
     pub(crate) seed_count: u64,
     pub(crate) settled_runs: u64,
+    pub(crate) is_mongering: bool,
     pub(crate) elapsed: Duration,
     pub(crate) failure: Option<Failure>,
 }
@@ -83,6 +84,7 @@ pub(crate) fn run_seeds(
 impl SeedResults {
     pub(crate) fn record(&mut self, scenario: Scenario, checked: Checked) {
         self.seed_count += 1;
+        self.is_mongering = scenario.interest > 0;
         self.settled_runs += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };
         if self.failure.as_ref().is_none_or(|known| scenario.seed < known.scenario.seed) {

@@ -113,7 +113,8 @@ async fn reload_keeps_the_preset_the_actions_and_the_time() {
 async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
     let (browser, _server) = lab().await;
     set(&browser, "preset", "tree-against-random").await;
-    // Selecting a preset starts playback. Pause it, because the seed sweep waits while a run is playing.
+    // Selecting a preset starts playback. Pause it after the write, because the seed sweep waits while a run is playing.
+    browser.text(&by_testid("status-chip"), |text| text.contains(" of ")).await;
     click(&browser, "play").await;
     click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
