@@ -16,7 +16,7 @@ pub(crate) struct SimArgs {
 pub(crate) enum Sim {
     /// Measure how a single write spreads through an idle cluster
     #[command(
-        after_help = "Each LIST is one value. Up to two can be several, separated by commas.\n\nExamples:\n  \
+        after_help = "Up to two of the options from --nodes to --limiter can have several values, separated by commas.\n\nExamples:\n  \
         rumormill sim spread --nodes 1000 --strategy tree --latency 50ms\n  \
         rumormill sim spread --strategy random --nodes 10,100 --mode push,pull --runs 20 --measure rounds\n  \
         rumormill sim spread --loss 0,10%,20% --strategy hybrid,plumtree --warm-up 3 --runs 10 --csv"

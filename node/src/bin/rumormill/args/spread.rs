@@ -73,13 +73,32 @@ impl FromArgMatches for Settings {
 }
 
 fn argument(setting: Setting) -> Arg {
-    let help = format!("{} [default: {}]", setting.help(), setting.text(&Conditions::default()));
-    let argument = Arg::new(setting.name()).long(setting.name()).value_name("LIST").help(help);
+    let default = setting.text(&Conditions::default());
+    let help = format!("{} [default: {}]", setting.help(), default.trim_end_matches('%'));
+    let argument = Arg::new(setting.name()).long(setting.name()).value_name(value_name(setting)).help(help);
     let argument = argument.value_parser(move |list: &str| parse_list(setting, list));
     match setting {
         Setting::Latency => argument.visible_alias("latency-ms"),
         Setting::Interval => argument.visible_alias("interval-ms"),
         _ => argument,
+    }
+}
+
+fn value_name(setting: Setting) -> &'static str {
+    match setting {
+        Setting::Nodes => "NODES",
+        Setting::Strategy => "STRATEGY",
+        Setting::Mode => "MODE",
+        Setting::Fanout => "FANOUT",
+        Setting::Arity => "ARITY",
+        Setting::Interval | Setting::Latency => "TIME",
+        Setting::Loss => "LOSS",
+        Setting::Failed => "SHARE",
+        Setting::Interest => "K",
+        Setting::WarmUp => "WRITES",
+        Setting::Fault => "FAULT",
+        Setting::Variation => "SHAPE",
+        Setting::Limiter => "LIMITER",
     }
 }
 

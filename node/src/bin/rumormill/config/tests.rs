@@ -71,7 +71,7 @@ fn each_layer_overrides_the_previous_one() {
 fn configuration_from_the_simulator_is_accepted() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../web/src/lab/config_file.yaml");
     let settings = load_all(Some(&file), &[], &[]).expect("valid");
-    let expected = rumormill_core::Tuning {
+    let expected = Tuning {
         strategy: rumormill_core::Strategy::Random,
         mode: rumormill_core::Mode::Push,
         fanout: 3,
