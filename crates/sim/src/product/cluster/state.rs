@@ -127,6 +127,7 @@ impl Cluster {
             Some(discovery) => discovery.name.seeds().to_vec(),
             None => seeds.iter().copied().map(address).collect(),
         };
+        self.connections.boot(node as u32, self.now, &mut self.queue);
         self.hosts[node].start(node, seeds, &self.options, self.now);
         let hub_count = self.hub_count;
         let started_at = self.engine_time(node);
@@ -148,8 +149,13 @@ impl Cluster {
     pub(crate) fn stop(&mut self, node: usize, stop: Stop) {
         self.log(node, format_args!("stops: {stop:?}"));
         self.now = self.now + TICK;
-        for end in self.hosts[node].stop(stop, self.now) {
-            self.connections.close_end(end, None, self.now, &mut self.queue);
+        let ends = self.hosts[node].stop(stop, self.now);
+        if matches!(stop, Stop::PowerFailure { .. }) {
+            self.connections.halt(node as u32, &ends, self.now, &mut self.queue);
+        } else {
+            for end in ends {
+                self.connections.close_end(end, None, self.now, &mut self.queue);
+            }
         }
         self.connections.lose_frames_of_stopped_node(node as u32, self.now);
         self.requests.retain(|request| request.node != node);
