@@ -146,7 +146,7 @@ fn a_cluster_without_nodes_has_no_coverage() {
 }
 
 #[test]
-fn band_starts_at_write_below_line() {
+fn band_starts_at_its_own_write_below_line() {
     let series = series(&[(0, 0), (1_000, 1), (2_000, 10)], &[]);
     let points = (0..=10u64).map(|n| BandPoint {
         at_us: n * 100_000,
@@ -160,7 +160,7 @@ fn band_starts_at_write_below_line() {
         took_us: None,
         worst_run: Default::default(),
     };
-    let chart = Chart { since_us: Some(1_000_000), band: Some(&band), ..chart(&series, 2_000) };
+    let chart = Chart { since_us: Some(1_500_000), band: Some(&band), ..chart(&series, 2_000) };
     let layers = layers(&chart);
     let area =
         layers.iter().position(|layer| layer.color == Color::Band && matches!(layer.shapes, Shapes::Area(_)));

@@ -83,7 +83,7 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         count => format!(" ({count} down, simulated as a crash at the start)"),
     };
     let text = format!(
-        "Copy of cluster {}, as seen by {}: {}{down}, {}. {travels} Zones, packet loss, load, hardware and TTLs are not simulated, and numbers keep 17 digits. A link or file of this run contains the values.{omitted_entries}",
+        "Copy of cluster {}, as seen by {}: {}{down}, {}. {travels} Zones, message loss, load, hardware and TTLs are not simulated, and numbers keep 17 digits. A link or file of this run contains the values.{omitted_entries}",
         status.cluster,
         status.node,
         counted(nodes.names.len(), "node", "nodes"),
