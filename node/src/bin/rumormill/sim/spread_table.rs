@@ -2,8 +2,8 @@
 
 use rumormill_sim::experiment::{self, Conditions, Experiment, Measure, Setting, Spread, Summary};
 
-/// Minimum width of a column of means, such as `12345.6 (19/20)`.
-const MEAN_WIDTH: usize = 10;
+/// Minimum width of a column of means, which fits `1234.5 (9/10)`.
+const MEAN_WIDTH: usize = 13;
 
 /// The table of a single point, with a row for each run.
 #[derive(Default)]
@@ -157,7 +157,7 @@ impl PointTable {
             runs => format!("\nEach figure is the mean of {runs} runs.\n"),
         };
         if self.has_unfinished_runs {
-            text += "Some runs never finished. A figure with (3/20) is the mean of the 3 runs that did.\n";
+            text += "Some runs never got far enough to have a value. A figure with (3/20) is the mean of the 3 runs that did.\n";
         }
         text + &format_caveats(&self.measures, points)
     }
