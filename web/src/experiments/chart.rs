@@ -3,7 +3,7 @@
 use super::model::results::{Dot, Line};
 use super::model::scale::Scale;
 use super::model::study::Study;
-use super::model::words::{figure, measure_label, round_figure, setting_label, short_value};
+use super::model::words::{figure, measure_label, round_figure, setting_label, short_value, value};
 use super::table::range_text;
 use crate::draw::chart::{area_between, path};
 use crate::draw::layout::Point;
@@ -79,13 +79,16 @@ impl<'a> Chart<'a> {
                         <path class="plot-grid" d={grid} />
                         { for (0..self.lines.len()).map(|line| self.paths(line)) }
                     </svg>
-                    { self.ticks() }
+                    // Each list has its own parent, so that a point keeps its element when another list changes.
+                    <div>{ self.ticks() }</div>
+                    <div>
                     { for (0..self.lines.len()).flat_map(|line| (0..self.columns.len()).map(move |column| (line, column)))
                         .map(|(line, column)| self.dot(line, column, pointer)) }
-                    { pointer.selected.and_then(|point| self.card(point, pointer)) }
+                    </div>
+                    <div>{ pointer.selected.and_then(|point| self.card(point, pointer)) }</div>
                 </div>
                 <span class="plot-setting">{ setting_label(self.study.against()) }</span>
-                <div class="plot-labels">{ self.labels() }</div>
+                <div class="plot-labels">{ self.legend_title() }{ self.labels() }</div>
             </div>
         }
     }
@@ -136,7 +139,12 @@ impl<'a> Chart<'a> {
 
     fn ticks(&self) -> Html {
         let mut ticks = Vec::new();
-        for value in self.vertical.ticks() {
+        let has_values = self
+            .lines
+            .iter()
+            .flat_map(|line| &line.dots)
+            .any(|dot| dot.mean().is_some() || dot.theory.is_some());
+        for value in self.vertical.ticks().filter(|_| has_values) {
             let style = place(0.0, self.vertical.position(value));
             ticks.push(
                 html! { <span class="plot-y" {style}>{ round_figure(self.study.measure, value) }</span> },
@@ -147,7 +155,7 @@ impl<'a> Chart<'a> {
             let x = self.columns[column];
             if x >= free_from {
                 let text = short_value(self.study.against(), &self.study.points[column]);
-                ticks.push(html! { <span class="plot-x" style={place(x, 0.0)}>{ text }</span> });
+                ticks.push(html! { <span class={classes!("plot-x", (!self.is_continuous).then_some("plot-word"))} style={place(x, 0.0)}>{ text }</span> });
                 free_from = x + TICK_GAP;
             }
         }
@@ -201,12 +209,21 @@ impl<'a> Chart<'a> {
         })
     }
 
+    /// Names the point whose values the labels show. Only a phone needs that, because its labels are below the chart.
+    fn legend_title(&self) -> Option<Html> {
+        let last = &self.study.points[*self.order.last()?];
+        let text = format!("With {}:", value(self.study.against(), last).to_lowercase());
+        (self.is_continuous && self.lines.len() > 1).then(|| html! { <i>{ text }</i> })
+    }
+
     /// Labels each line and its theory at the height of their last values.
     fn labels(&self) -> Html {
         let mut labels: Vec<(f64, Classes, String)> = Vec::new();
         for (index, line) in self.lines.iter().enumerate() {
             let mut dots = self.order.iter().map(|column| &line.dots[*column]);
-            if let Some(theory) = dots.clone().rev().find_map(|dot| dot.theory) {
+            if let Some(theory) = dots.clone().rev().find_map(|dot| dot.theory)
+                && labels.iter().all(|(.., text)| text != theory.label)
+            {
                 let class = classes!("plot-label-theory", ink(index));
                 labels.push((self.vertical.position(theory.value), class, theory.label.to_owned()));
             }

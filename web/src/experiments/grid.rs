@@ -5,19 +5,25 @@ use super::model::study::Study;
 use super::model::words::{figure, measure_label, short_value};
 use crate::draw::chart::DataPoint;
 use crate::draw::line_chart::{ChartData, LineChart, Series, percent};
-use crate::format::{nodes, span};
+use crate::format::nodes;
 use crate::ui::settings::explanation;
 use crate::worker::batch::band::{Band, band};
 use rumormill_sim::experiment::{Measure, Setting};
 use std::rc::Rc;
 use yew::prelude::*;
 
+const SECOND_US: u64 = 1_000_000;
+
 pub(super) fn grid(study: &Study, lines: &[Line<'_>], on_open: &Callback<usize>) -> Html {
     let title = |point: usize| short_value(Setting::Fault, &study.points[point]);
     // The cells of a column share their time axis.
     let end_us = |column: usize| {
         let spreads = lines.iter().flat_map(|line| &line.dots[column].spreads);
-        spreads.filter_map(|spread| spread.arrivals_us.last().copied()).max().unwrap_or(0).max(1)
+        spreads
+            .filter_map(|spread| spread.arrivals_us.last().copied())
+            .filter(|us| *us > 0)
+            .max()
+            .unwrap_or(SECOND_US)
     };
     let row = |line: &Line<'_>| {
         html! {
@@ -57,7 +63,7 @@ fn cell(study: &Study, dot: &Dot<'_>, end_us: u64, on_open: &Callback<usize>) ->
     let other_mean = other.summarise(&dot.spreads)?.figures.map(|figures| figure(other, figures.mean));
     let missed = dot.spreads.iter().map(|spread| spread.running - spread.informed).max()?;
     let worst = match band.worst_run.took_us {
-        Some(us) => format!("worst {}", span(us)),
+        Some(us) => format!("all within {}", figure(Measure::Time, us as f64 / 1e3)),
         None => {
             format!("{} of {} runs missed up to {}", band.runs - band.complete_runs, band.runs, nodes(missed))
         }
@@ -84,7 +90,8 @@ fn curve(band: &Band, end_us: u64) -> Html {
         // The curves alone would hide a single late node.
         marker_us: band.worst_run.took_us,
         end_us,
-        intervals: 3,
+        // The labels of fractions of a second are wide.
+        intervals: if end_us < SECOND_US { 1 } else { 3 },
         top: Some(1.0),
         ..ChartData::default()
     };

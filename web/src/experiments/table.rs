@@ -11,7 +11,7 @@ use yew::prelude::*;
 pub(super) fn table(study: &Study, lines: &[Line<'_>], on_open: &Callback<usize>) -> Html {
     let measure = study.measure;
     let columns =
-        vec![Column::text("Point"), Column::number("Mean"), Column::number("Theory"), Column::text("Runs")];
+        vec![Column::text("Point"), Column::number("Mean"), Column::number("Theory"), Column::text("Range")];
     let row = |dot: &Dot<'_>| {
         let point = dot.point;
         let mean = match (dot.summary, dot.mean()) {

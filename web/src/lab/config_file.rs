@@ -1,15 +1,18 @@
 //! Formats the simulated nodes' gossip settings as a configuration file for real nodes.
 
-use rumormill_core::Tuning;
+use rumormill_sim::Scenario;
 use serde_json::Value;
 
 const HEADER: &str =
     "# Gossip settings from the Rumormill simulator. To use them: rumormill run --config FILE\n";
 
-/// Returns the contents of the file. Its keys are the fields of `tuning`, but durations are in milliseconds.
-pub(super) fn write(tuning: &Tuning) -> String {
-    let fields = serde_json::to_value(tuning).expect("a tuning is serialisable");
+/// Returns the contents of the file. Its keys are the fields of the tuning, but durations are in milliseconds.
+pub(super) fn write(scenario: &Scenario) -> String {
+    let fields = serde_json::to_value(scenario.tuning).expect("a tuning is serialisable");
     let mut text = HEADER.to_owned();
+    if scenario.interest > 0 {
+        text.push_str("# The simulated nodes lose interest in a rumor. Real nodes never do, so the file omits that setting.\n");
+    }
     for (name, value) in fields.as_object().into_iter().flatten() {
         text.push_str(&line(name, value));
     }
@@ -38,7 +41,8 @@ mod tests {
             .with(Field::Fanout, "3")
             .with(Field::Interval, "250")
             .with(Field::Latency, "33.3");
-        let tuning = setup.scenario().expect("a valid setup").tuning;
-        assert_eq!(write(&tuning), include_str!("config_file.yaml"));
+        let scenario = setup.scenario().expect("a valid setup");
+        assert_eq!(write(&scenario), include_str!("config_file.yaml"));
+        assert!(write(&scenario.with_interest(1)).contains("omits that setting"));
     }
 }

@@ -187,7 +187,7 @@ impl Lab {
 
     fn save_config(&mut self) {
         let Some(scenario) = self.sim.viewer.scenario() else { return };
-        let text = config_file::write(&scenario.tuning);
+        let text = config_file::write(scenario);
         let saved = files::save(&self.file(CONFIG_ENDING), "application/yaml", &text);
         self.note_saved(saved);
     }

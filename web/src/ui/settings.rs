@@ -20,8 +20,15 @@ pub struct Form<'a> {
 impl Form<'_> {
     pub fn strategy(&self) -> Html {
         let strategy = self.setup.strategy;
+        let is_mongering =
+            self.setup.can_lose_interest() && self.setup.value(Field::Interest).is_ok_and(|k| k > 0);
+        let hint = if is_mongering {
+            "Rumor mongering: a node pushes to random peers until it loses interest."
+        } else {
+            explanation(strategy)
+        };
         html! {
-            <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} hint={explanation(strategy)}
+            <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} {hint}
                 options={["random", "tree", "hybrid", "plumtree"].map(|word| Choice::new(word, title(word))).to_vec()}
                 onchange={self.on.reform(|word: String| Edit::Strategy(word.parse().unwrap_or_default()))} />
         }

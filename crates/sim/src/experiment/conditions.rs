@@ -62,7 +62,7 @@ pub struct Conditions {
 pub enum Fault {
     /// No fault.
     None,
-    /// This fraction of the messages is lost, in parts per million. It replaces [`Conditions::loss_ppm`].
+    /// This fraction of the messages is lost, in parts per million. It applies to those that [`Conditions::loss_ppm`] spares.
     Loss(u32),
     /// A tenth of the processes is killed at the time of the write. Their machines refuse connections.
     Crashes,
@@ -135,7 +135,9 @@ impl Conditions {
 
     /// Returns the fraction of the messages that are lost, in parts per million.
     pub fn effective_loss_ppm(&self) -> u32 {
-        if let Fault::Loss(loss_ppm) = self.fault { loss_ppm } else { self.loss_ppm }
+        let Fault::Loss(further_ppm) = self.fault else { return self.loss_ppm };
+        let spared_ppm = u64::from(PPM.saturating_sub(self.loss_ppm));
+        self.loss_ppm + (spared_ppm * u64::from(further_ppm) / u64::from(PPM)) as u32
     }
 
     /// Returns `true` if messages are lost, or nodes or links fail.

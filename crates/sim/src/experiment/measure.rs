@@ -126,7 +126,7 @@ impl Measure {
             Self::Time => spread.all_informed_us.map(|us| us as f64 / 1e3),
             Self::Rounds => spread.rounds.map(|rounds| rounds as f64),
             Self::Residue => Some(spread.residue()),
-            Self::Hops => Some(spread.hops_max.into()),
+            Self::Hops => spread.is_finished.then_some(spread.hops_max.into()),
             Self::Messages => traffic.map(|traffic| traffic.payload_messages as f64),
             Self::OtherMessages => traffic.map(|traffic| traffic.other_messages as f64),
             Self::Bytes => traffic.map(|traffic| traffic.bytes as f64),

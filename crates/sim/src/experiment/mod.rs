@@ -1,4 +1,4 @@
-//! Experiments: how does a figure of one write depend on one or two settings?
+//! Experiments, which measure how a figure of one write depends on one or two settings.
 //!
 //! The dashboard's page, `rumormill sim spread` and the tables share this definition. An [`Experiment`] lists *points*. Each point
 //! has [`Conditions`], which give a scenario for each seed. [`follow`] measures a run, and a [`Measure`] summarises the runs of a
@@ -69,7 +69,7 @@ impl Experiment {
     /// Gives a setting the values in `list`, which commas separate. With several values, the setting becomes the next axis.
     pub fn set(&mut self, setting: Setting, list: &str) -> Result<(), ExperimentError> {
         let mut values = Vec::new();
-        for text in list.split(',') {
+        for text in list.split(',').map(str::trim) {
             let digits = text.bytes().take_while(u8::is_ascii_digit).count();
             if digits == 3 && text.starts_with('0') {
                 return Err(ExperimentError::GroupedDigits(setting));

@@ -262,12 +262,20 @@ fn run_that_never_finishes_is_counted() {
         let spread = Conditions { strategy, ..lost.clone() }.run(1).expect("valid conditions");
         assert_eq!((spread.informed, spread.all_informed_us, spread.hops_max), (1, None, 0));
         assert_eq!(spread.messages_at_all_informed, None);
-        for measure in [Measure::Time, Measure::Bytes] {
+        for measure in [Measure::Time, Measure::Hops, Measure::Bytes] {
             let summary = measure.summarise(&[&spread, &finished]).expect("there are runs");
             assert_eq!((summary.runs, summary.unfinished, summary.typical_seed), (2, 1, 2));
         }
     }
     assert!(Conditions { nodes: 0, ..Conditions::default() }.run(1).is_err());
+}
+
+#[test]
+fn loss_of_a_fault_adds_to_that_of_the_cluster() {
+    let loss = |loss_ppm| {
+        Conditions { loss_ppm, fault: Fault::Loss(100_000), ..Conditions::default() }.effective_loss_ppm()
+    };
+    assert_eq!([0, 500_000, 1_000_000].map(loss), [100_000, 550_000, 1_000_000]);
 }
 
 #[test]

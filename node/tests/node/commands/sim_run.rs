@@ -1,4 +1,4 @@
-use super::succeeds;
+use super::{rumormill, succeeds};
 use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::{Value, json};
 
@@ -64,4 +64,14 @@ fn long_lists_are_summarised() {
     assert!(output.contains("\n2.004 s to 2.023 s halt 4 to 23 never never\n"), "{output}");
     assert!(output.contains("message loss, whereas TCP retransmits"), "{output}");
     assert!(output.lines().count() < 15, "{output}");
+}
+
+#[test]
+fn action_after_the_end_is_reported() {
+    let directory = tempfile::tempdir().expect("create a directory");
+    let path = directory.path().join("late.json");
+    let scenario = json!({"nodes": 2, "until_us": 1_000_000, "acts": [write(9_000_000)]});
+    std::fs::write(&path, scenario.to_string()).expect("write the scenario");
+    let output = rumormill(&["sim", "run"]).arg(&path).output().expect("run rumormill");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("raise until_us"), "{output:?}");
 }

@@ -67,6 +67,13 @@ fn lowest_value(study: &Study, line: &Line<'_>) -> Option<String> {
     let means: Vec<_> =
         reliable.filter_map(|dot| Some((value(study.against(), dot.conditions), dot.mean()?))).collect();
     let Some((names, mean)) = lowest(study.measure, &means) else { return too_few_finish(line) };
+    if names.len() == line.dots.len() {
+        return Some(format!("the {} is {mean} in each case", subject(study.measure)));
+    }
+    let names = listed(&names).to_lowercase();
+    if means.len() == 1 {
+        return Some(format!("only {names} has a {} in every run: {mean}", subject(study.measure)));
+    }
     let proviso =
         if line.dots.iter().any(|dot| dot.unfinished() > 0) { ", of those that always finish" } else { "" };
     Some(format!("the {} is lowest with {names}{proviso}: {mean}", subject(study.measure)))
@@ -85,19 +92,23 @@ fn best_line(study: &Study, lines: &[Line<'_>]) -> Option<String> {
     let Some((names, mean)) = lowest(study.measure, &means) else {
         return Some("No row finishes in every run".to_owned());
     };
+    if names.len() == lines.len() {
+        return Some(format!("The {} is {mean} on average, in each row", subject(study.measure)));
+    }
+    let names = listed(&names).to_lowercase();
     let proviso = if means.len() < lines.len() { ", of the rows that always finish" } else { "" };
     Some(format!("The {} is lowest with {names}{proviso}: {mean} on average", subject(study.measure)))
 }
 
 /// Returns the lowest mean as text, and all names whose means read the same.
-fn lowest(measure: Measure, means: &[(String, f64)]) -> Option<(String, String)> {
+fn lowest(measure: Measure, means: &[(String, f64)]) -> Option<(Vec<&str>, String)> {
     let mean = figure(measure, means.iter().map(|(_, mean)| *mean).reduce(f64::min)?);
     let names: Vec<&str> = means
         .iter()
         .filter(|(_, other)| figure(measure, *other) == mean)
         .map(|(name, _)| &name[..])
         .collect();
-    Some((listed(&names).to_lowercase(), mean))
+    Some((names, mean))
 }
 
 fn too_few_finish(line: &Line<'_>) -> Option<String> {

@@ -101,6 +101,11 @@ fn headline_states_the_results() {
         "Tree: from arity 2 to 8, the number of hops falls from 3.0 to 1.0"
     );
     assert_eq!(answer("strategy=random,hybrid&nodes=4&runs=1"), "The time is lowest with hybrid: 10.0 ms");
+    assert_eq!(answer("mode=push,pull&nodes=4&runs=1"), "The time is 10.0 ms in each case");
+    assert!(
+        answer("measure=rounds&strategy=tree,random&nodes=4&runs=1")
+            .starts_with("Only random has a number of rounds")
+    );
     assert_eq!(answer("nodes=2,3&loss=1&interval=50ms&runs=2"), "4 of 4 runs never finished");
 }
 

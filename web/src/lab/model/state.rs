@@ -192,11 +192,16 @@ impl Simulation {
         self.script.clone()
     }
 
-    /// Repeats the current run, with the user's operations, under another seed.
+    /// Repeats the current run, with the user's operations, under another seed, and opens it at the selected write.
     fn open(&mut self, seed: u64) -> Vec<Command> {
         self.settings.setup = self.settings.initial.clone().with(Field::Seed, seed.to_string());
         self.settings.changed = true;
-        self.start_with(Some(self.script()))
+        let write_us = self.viewer.selected_write_us();
+        let commands = self.start_with(Some(self.script()));
+        if let Some(write_us) = write_us {
+            self.viewer.seek(write_us);
+        }
+        commands
     }
 
     /// Returns `true` if the node count, the random seed or the interest in the settings panel differs from that of the running

@@ -815,6 +815,7 @@ fn rumor_dies_out_and_its_nodes_lose_interest() {
     edits.into_iter().for_each(|edit| pair.dispatch(Action::Edit(edit)));
     pair.play(40);
     assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::DiedOut);
+    assert!(pair.sim.theory().is_none(), "the formula for push assumes that no node stops");
     let Report::Frame(frame) = pair.send(PlaybackCommand::Report.into()) else { panic!("no frame") };
     assert!(
         frame

@@ -10,6 +10,9 @@ impl Simulation {
     /// Predicts the propagation of the selected write, or of the first one if there is none yet. Returns `None` unless the
     /// assumptions of a formula hold until all nodes have the write.
     pub fn theory(&self) -> Option<TheoryLine> {
+        if self.viewer.scenario()?.interest > 0 {
+            return None;
+        }
         let period = self.viewer.write_period();
         let until_us = period.and_then(|period| period.complete_us).unwrap_or(self.viewer.latest.now_us);
         let operations = &self.script[..self.script.partition_point(|timed| timed.at_us <= until_us)];

@@ -45,7 +45,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
             <div class="stack">
                 if let Some(preset) = &preset {
                     <p class="preset-text" data-testid="preset-text">
-                        if preset.setup != props.setup { <b>{ "You have changed this preset's settings. With the original ones: " }</b> }
+                        if preset.setup != props.setup && !preset.script.is_empty() { <b>{ "You have changed this preset's settings. With the original ones: " }</b> }
                         { preset.text }
                     </p>
                 }

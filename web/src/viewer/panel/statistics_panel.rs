@@ -11,7 +11,7 @@ use crate::viewer::picture::theory_line::TheoryLine;
 use yew::prelude::*;
 
 const NO_FORMULA: &str = "No formula covers this write. The formulas assume constant settings, one zone, and no loss, \
-    faults or throttling. Random gossip also needs a fanout of 1. Pull and Plumtree have no formula.";
+    faults or throttling. Random gossip also needs a fanout of 1. Pull, Plumtree and rumor mongering have no curve.";
 
 pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Callback<ViewAction>) -> Html {
     html! {

@@ -11,7 +11,7 @@ use yew::Html;
 pub fn legend(all: bool, has_unknown: bool, can_lose_interest: bool) -> Html {
     let entries = [
         (true, Symbol::Node(State::Alive, WriteState::Has), "has the write"),
-        (can_lose_interest, Symbol::Node(State::Uninterested, WriteState::Has), "has lost interest"),
+        (can_lose_interest, Symbol::Node(State::Uninterested, WriteState::Has), "has it, lost interest"),
         (true, Symbol::Node(State::Alive, WriteState::Lacks), "not received"),
         (has_unknown, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.label()),
         (true, Symbol::Node(State::Down, WriteState::Lacks), "down"),

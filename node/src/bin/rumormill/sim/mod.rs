@@ -72,6 +72,12 @@ struct SavedScenario {
 
 fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
     let scenario = file::read(&args.scenario).map_err(ExitError::usage)?;
+    if let Some(late) = scenario.acts.iter().find(|timed| timed.at_us > scenario.until_us) {
+        eprintln!(
+            "the run ends at {}, before the action at {}; raise until_us to include it",
+            scenario.until_us, late.at_us
+        );
+    }
     let end = scenario.seed.checked_add(1);
     let own = end.map(|end| SeedRange { first: scenario.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
