@@ -29,6 +29,14 @@ pub struct Saved {
     pub value: Option<Vec<u8>>,
 }
 
+impl Saved {
+    /// Returns `true` if the record belongs to a key that starts with `prefix`.
+    #[doc(hidden)]
+    pub fn is_under(&self, prefix: &str) -> bool {
+        self.key.strip_prefix(&[PLACE]).is_some_and(|key| key.starts_with(prefix.as_bytes()))
+    }
+}
+
 /// Whether a node has ever synchronised with its cluster. Without this record, it has if its store has data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SyncRecord {

@@ -1,97 +1,26 @@
 //! Opens a node's data and commits changes to it. A damaged file is quarantined. Changes that could not be
 //! written are kept and retried with the next commit.
 
-use crate::Medium;
-use crate::file::{Failure, File, Metadata, Owner};
+use crate::error::{CommitError, OpenError, QuarantinedFile};
+use crate::file::{Failure, File, LogReference, Metadata, Owner, RecordRef, Records};
+use crate::log::{Log, LogId, Replay, replay};
+use crate::{FileKind, Medium};
 use redb::StorageBackend;
 use rumormill_core::store::{Limits, Saved, Store};
 use rumormill_core::{Address, Writer};
-use std::collections::BTreeMap;
-use std::io;
+use std::{io, iter, mem};
 
-/// The reason that a node's data could not be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// Another process has the data open.
-    #[error(
-        "the data directory is in use by another process; stop that process, or choose another directory"
-    )]
-    InUse,
-    /// The file has an unsupported format version.
-    #[error(
-        "the data was written by another version (format {0}); run that version, or move the data away so that \
-         the node fetches its state from its peers"
-    )]
-    Format(u32),
-    /// The data belongs to another node or cluster. [`Disk::adopt`] opens it nevertheless.
-    #[error(
-        "the data belongs to node '{node}' of cluster '{cluster}'; start with these names, or choose another \
-         data directory"
-    )]
-    Foreign {
-        /// The cluster name stored in the file.
-        cluster: String,
-        /// The node name stored in the file.
-        node: String,
-    },
-    /// An I/O operation failed.
-    #[error("failed to access the data: {0}")]
-    Refused(String),
-}
-
-impl From<io::Error> for OpenError {
-    fn from(error: io::Error) -> Self {
-        use io::ErrorKind::{AlreadyExists, NotADirectory, PermissionDenied, ReadOnlyFilesystem};
-        let advice = match error.kind() {
-            AlreadyExists | NotADirectory => "; the path is not a directory, so choose another one",
-            PermissionDenied | ReadOnlyFilesystem => {
-                "; give this user write permission, or choose another directory"
-            }
-            _ => "",
-        };
-        Self::Refused(format!("{error}{advice}"))
-    }
-}
-
-impl From<Failure> for OpenError {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Damaged(why) | Failure::Refused(why) => Self::Refused(why),
-            Failure::InUse => Self::InUse,
-            Failure::Format(format) => Self::Format(format),
-            Failure::Foreign(Owner { cluster, node }) => Self::Foreign { cluster, node },
-        }
-    }
-}
-
-/// The reason that a commit failed.
-#[derive(Debug, thiserror::Error)]
-pub enum CommitError {
-    /// An I/O operation failed. The changes are kept and become part of the next commit.
-    #[error("{0}")]
-    Refused(String),
-    /// The file was damaged or removed. The next commit must contain the whole store; see
-    /// [`Store::forget_saved`].
-    #[error("the state file was lost and will be rewritten: {0}")]
-    Lost(QuarantinedFile),
-}
-
-/// A damaged state file that was quarantined: renamed, so that the node can start a new file.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{why}; quarantined as {name}")]
-pub struct QuarantinedFile {
-    /// The file's new name.
-    pub name: String,
-    /// A description of the damage.
-    pub why: String,
-}
+/// Number of logged records that one transaction applies on a full disk. Each can copy three pages, for which the reserved
+/// space must suffice.
+const RECORDS_PER_STEP: usize = 32;
 
 /// The result of opening a node's data.
 #[derive(Debug)]
 pub struct Opened<M: Medium> {
     /// The handle for committing further changes.
     pub disk: Disk<M>,
-    /// The store as of the last commit. It is empty if there was no commit or the file was damaged.
+    /// The store as of the last commit. It is empty if there was no commit or the state file was damaged. If only the
+    /// log was damaged, it lacks the commits from the damage onwards.
     pub store: Store,
     /// The saved peer addresses, through which the node rejoins its cluster.
     pub contacts: Vec<Address>,
@@ -129,6 +58,14 @@ pub struct Disk<M: Medium> {
     /// The open state file. `None` after an error, because redb must then reopen the file. This field is
     /// declared before `medium`, so that the file is closed before the directory lock is released.
     file: Option<File>,
+    /// The log that continues the state file. While it is `None`, a commit must be a checkpoint.
+    log: Option<Log<M::File>>,
+    /// The ID of the latest log.
+    log_id: LogId,
+    /// The generation of this start, which makes the IDs of its logs unique.
+    generation: u64,
+    /// Records that are in the log, and not yet in the state file.
+    logged: Records,
     pub(crate) medium: M,
     owner: Owner,
     /// `true` once the file contains a commit.
@@ -138,7 +75,7 @@ pub struct Disk<M: Medium> {
     /// The size of the records that have been removed since the last compaction, less that of later ones.
     freed_bytes: usize,
     /// Records that have not been committed yet.
-    pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    pending: Records,
     /// The peer addresses that the last commit saved for rejoining the cluster.
     contacts: Vec<Address>,
 }
@@ -150,23 +87,36 @@ impl<M: Medium> Disk<M> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
         let mut disk = Self {
             file: None,
+            log: None,
+            log_id: LogId::default(),
+            generation: writer.generation.0,
+            logged: Records::new(),
             medium,
             owner,
             has_commit: false,
             is_failing: false,
             freed_bytes: 0,
-            pending: BTreeMap::new(),
+            pending: Records::new(),
             contacts: Vec::new(),
         };
         let mut set_aside = None;
         loop {
             match disk.read(writer.clone(), limits) {
-                Ok(store) => {
+                Ok((store, log_damage)) => {
+                    if let Some(why) = log_damage {
+                        set_aside =
+                            Some(QuarantinedFile { name: disk.medium.set_aside(FileKind::Log)?, why });
+                        // The intact commits are only in memory now. If this fails, the next commit includes them.
+                        let _ = disk.close_log();
+                    }
                     disk.medium.reserve_space();
                     let contacts = disk.contacts.clone();
                     return Ok(Opened { disk, store, contacts, set_aside });
                 }
-                Err(Failure::Damaged(why)) if set_aside.is_none() => set_aside = Some(disk.set_aside(why)?),
+                Err(Failure::Damaged(why)) if set_aside.is_none() => {
+                    set_aside = Some(disk.set_aside(why)?);
+                    disk.medium.set_aside(FileKind::Log)?;
+                }
                 Err(failure) => return Err(failure.into()),
             }
         }
@@ -190,6 +140,10 @@ impl<M: Medium> Disk<M> {
         if self.pending.is_empty() && self.contacts == contacts {
             return Ok(());
         }
+        if self.contacts == contacts && self.append() {
+            self.logged.extend(mem::take(&mut self.pending));
+            return Ok(());
+        }
         let mut result = self.write(contacts);
         // The file is sparse, so a commit can need new blocks although deletes have freed pages.
         if matches!(result, Err(Failure::Refused(_))) && self.freed_bytes > 0 {
@@ -198,8 +152,6 @@ impl<M: Medium> Disk<M> {
             let compacted = self.compact();
             self.medium.reserve_space();
             if compacted.is_ok() {
-                // The failed commit may have changed the metadata.
-                self.file = None;
                 result = self.write(contacts);
             }
         }
@@ -224,23 +176,39 @@ impl<M: Medium> Disk<M> {
         Err(CommitError::Lost(set_aside))
     }
 
-    fn read(&mut self, writer: Writer, limits: Limits) -> Result<Store, Failure> {
+    /// Makes the next commit a checkpoint, after which the log contains no earlier value.
+    pub fn request_checkpoint(&mut self) {
+        self.log = None;
+    }
+
+    /// Returns the saved store, and a description of the damage to the log.
+    fn read(&mut self, writer: Writer, limits: Limits) -> Result<(Store, Option<String>), Failure> {
         let file = self.open_file()?;
-        let store = file.load(writer, limits)?;
+        let mut log_damage = None;
+        if let Some(LogReference { id, is_partly_applied }) = file.log()? {
+            let Replay { records, damage } = replay(&self.medium.open(FileKind::Log)?, id)?;
+            match damage {
+                Some(why) if is_partly_applied => return Err(Failure::Damaged(why)),
+                damage => log_damage = damage,
+            }
+            self.log_id = id;
+            self.logged = records;
+        }
+        let store = file.load(&self.logged, writer, limits)?;
         self.contacts = file.contacts()?;
         self.has_commit = file.owner()?.is_some();
         self.file = Some(file);
-        Ok(store)
+        Ok((store, log_damage))
     }
 
     fn open_file(&self) -> Result<File, Failure> {
-        let backend = self.medium.open().map_err(redb::Error::Io)?;
+        let backend = self.medium.open(FileKind::State)?;
         let is_new = backend.len().is_ok_and(|len| len == 0);
         let file = File::open(backend).inspect_err(|failure| {
             // An I/O error interrupted the creation of a new file. Truncate the file, or the next attempt
             // would report its partial contents as damage.
             if is_new && matches!(failure, Failure::Refused(_)) {
-                let _ = self.medium.open().map(|backend| backend.set_len(0));
+                let _ = self.medium.open(FileKind::State).map(|backend| backend.set_len(0));
             }
         })?;
         match file.owner()? {
@@ -250,32 +218,87 @@ impl<M: Medium> Disk<M> {
         }
     }
 
+    /// Appends the pending records to the log. Returns `false` if they need a checkpoint.
+    fn append(&mut self) -> bool {
+        self.log.take_if(|_| !self.medium.is_in_place(FileKind::Log));
+        let Some(log) = &mut self.log else { return false };
+        if !self.medium.is_in_place(FileKind::State) {
+            return false;
+        }
+        log.append(&self.pending, self.log_id).unwrap_or_else(|_| {
+            // If the fault lasts, the checkpoint reports it.
+            self.log = None;
+            false
+        })
+    }
+
+    /// Commits the pending records with a checkpoint, and starts a new log.
     fn write(&mut self, contacts: &[Address]) -> Result<(), Failure> {
-        if self.file.is_some() && !self.medium.is_in_place() {
+        // Without room for a log, every commit is a checkpoint.
+        let Some(mut log) = self.take_log() else { return self.checkpoint(contacts, None) };
+        self.log_id = self.log_id.next(self.generation);
+        self.checkpoint(contacts, Some(LogReference { id: self.log_id, is_partly_applied: false }))?;
+        log.clear()?;
+        self.log = Some(log);
+        Ok(())
+    }
+
+    /// Makes the state file complete without the log, unless a failed commit is waiting for its retry.
+    fn close_log(&mut self) -> Result<(), Failure> {
+        let Some(file) = &self.file else { return Ok(()) };
+        if !self.pending.is_empty() || file.log()?.is_none() {
+            return Ok(());
+        }
+        self.checkpoint(&self.contacts.clone(), None).inspect_err(|_| self.file = None)?;
+        if let Some(mut log) = self.take_log() {
+            log.clear()?;
+        }
+        Ok(())
+    }
+
+    fn take_log(&mut self) -> Option<Log<M::File>> {
+        match self.log.take() {
+            Some(log) if self.medium.is_in_place(FileKind::Log) => Some(log),
+            _ => Log::open(self.medium.open(FileKind::Log).ok()?).ok(),
+        }
+    }
+
+    /// Commits the logged and the pending records to the state file, which `next_log` then continues.
+    fn checkpoint(&mut self, contacts: &[Address], next_log: Option<LogReference>) -> Result<(), Failure> {
+        if self.file.is_some() && !self.medium.is_in_place(FileKind::State) {
             return Err(Failure::Damaged("the file was removed or replaced".into()));
         }
-        // A failed commit may have reached the file, and a file that is opened again may have been replaced.
-        let has_metadata = self.has_commit && self.file.is_some() && self.contacts == contacts;
-        let metadata = if has_metadata { None } else { Some(Metadata { owner: &self.owner, contacts }) };
         let file = match self.file.take() {
             Some(file) => file,
             None => self.open_file()?,
         };
         let file = self.file.insert(file);
+        let metadata = Metadata { owner: &self.owner, contacts, log: next_log };
+        let logged = self.logged.iter().filter(|(key, _)| !self.pending.contains_key(*key));
+        let records = logged.clone().chain(&self.pending);
         // Release the reserved disk space only if the previous commit failed and this commit shrinks the
         // data. Any other commit would use that space up permanently, leaving none for later deletes.
-        if !(self.is_failing && file.shrinks_with(&self.pending)?) {
-            let change = file.commit(&self.pending, metadata, false)?;
+        let needs_reserve = self.is_failing
+            && (file.shrinks_with(self.pending.iter(), &self.logged)?
+                || file.shrinks_with(records.clone(), &Records::new())?);
+        if !needs_reserve {
+            let change = file.commit(records, metadata, false)?;
             self.freed_bytes = (self.freed_bytes + change.removed_bytes).saturating_sub(change.added_bytes);
+            self.logged.clear();
             return Ok(());
         }
         self.medium.release_space();
-        let result = file.commit(&self.pending, metadata, true);
+        let result = apply_in_steps(file, &logged.collect::<Vec<_>>(), metadata).and_then(|()| {
+            self.logged.retain(|key, _| self.pending.contains_key(key));
+            file.commit(self.pending.iter(), metadata, true)
+        });
         if result.is_err() || self.compact().is_err() {
             self.file = None;
         }
         self.medium.reserve_space();
-        result.map(drop)
+        result?;
+        self.logged.clear();
+        Ok(())
     }
 
     /// Returns the file's unused pages to the file system. The file is closed if that fails.
@@ -292,21 +315,39 @@ impl<M: Medium> Disk<M> {
 
     fn set_aside(&mut self, why: String) -> io::Result<QuarantinedFile> {
         self.file = None;
-        let name = self.medium.set_aside()?;
+        self.log = None;
+        let name = self.medium.set_aside(FileKind::State)?;
         self.has_commit = false;
+        self.logged.clear();
         Ok(QuarantinedFile { name, why })
     }
 }
 
+impl<M: Medium> Drop for Disk<M> {
+    fn drop(&mut self) {
+        // After an error, the next start replays the log.
+        let _ = self.close_log();
+    }
+}
+
+/// Applies logged records in small transactions, each of which reuses the pages that the previous one has freed.
+fn apply_in_steps(file: &File, logged: &[RecordRef<'_>], metadata: Metadata<'_>) -> Result<(), Failure> {
+    let log = file.log()?.map(|log| LogReference { is_partly_applied: true, ..log });
+    for step in logged.chunks(RECORDS_PER_STEP) {
+        file.commit(step.iter().copied(), Metadata { log, ..metadata }, true)?;
+    }
+    Ok(())
+}
+
 fn replace_owner(medium: &impl Medium, owner: &Owner) -> Result<(), Failure> {
-    let backend = medium.open().map_err(redb::Error::Io)?;
+    let backend = medium.open(FileKind::State)?;
     if backend.len().is_ok_and(|len| len == 0) {
         return Ok(());
     }
     let file = File::open(backend)?;
     let Some(previous) = file.owner()? else { return Ok(()) };
     if previous != *owner || !file.contacts()?.is_empty() {
-        file.commit(&BTreeMap::new(), Some(Metadata { owner, contacts: &[] }), false)?;
+        file.commit(iter::empty(), Metadata { owner, contacts: &[], log: file.log()? }, false)?;
     }
     Ok(())
 }

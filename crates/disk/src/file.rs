@@ -2,15 +2,23 @@
 //! names of the node and its cluster. All redb errors are mapped to the few cases that callers handle
 //! differently.
 
-use redb::{Database, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
+use crate::log::LogId;
+use redb::{
+    BackendError, Database, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
+    TableError,
+};
 use rumormill_core::store::{Limits, Store};
 use rumormill_core::{Address, Writer};
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
+use std::iter::from_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// The version of the state file's format. It must change when the store's records or the tables change.
+/// The format of a state file that is complete. Both formats must change when the store's records or the tables change.
 const FORMAT: u32 = 1;
+
+/// The format of a state file that the write-ahead log continues. A version that would ignore the log rejects it.
+const FORMAT_WITH_LOG: u32 = 2;
 
 /// Maximum size of redb's page cache, in bytes. A node serves reads from memory, but a commit must read each page that it
 /// changes. This size holds the pages of 10,000 small keys, and still suits a container with 128 MiB.
@@ -18,6 +26,12 @@ const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
+
+/// Changes to the store's records, by key. `None` deletes a record.
+pub(crate) type Records = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+/// An item of [`Records`].
+pub(crate) type RecordRef<'a> = (&'a Vec<u8>, &'a Option<Vec<u8>>);
 
 /// The reason that the file cannot be used.
 #[derive(Debug)]
@@ -52,6 +66,18 @@ impl From<Error> for Failure {
     }
 }
 
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Error::Io(error).into()
+    }
+}
+
+impl From<BackendError> for Failure {
+    fn from(error: BackendError) -> Self {
+        Self::Refused(error.to_string())
+    }
+}
+
 /// The node to which a file belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Owner {
@@ -59,11 +85,20 @@ pub(crate) struct Owner {
     pub(crate) node: String,
 }
 
-/// The part of the file that rarely changes.
+/// The write-ahead log that continues a state file.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogReference {
+    pub(crate) id: LogId,
+    /// Whether the state file has only some records of the log's commits, and is therefore inconsistent without the whole log.
+    pub(crate) is_partly_applied: bool,
+}
+
+/// The content of the file besides the store's records.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Metadata<'a> {
     pub(crate) owner: &'a Owner,
     pub(crate) contacts: &'a [Address],
+    pub(crate) log: Option<LogReference>,
 }
 
 /// The total size of the records that a commit has replaced, and of those that it has written.
@@ -100,10 +135,12 @@ impl File {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
         match format {
             None => Ok(None),
-            Some(FORMAT) => match (self.read_metadata("cluster", text)?, self.read_metadata("node", text)?) {
-                (Some(cluster), Some(node)) => Ok(Some(Owner { cluster, node })),
-                _ => Err(Failure::Damaged("the file does not name its owner".into())),
-            },
+            Some(FORMAT | FORMAT_WITH_LOG) => {
+                match (self.read_metadata("cluster", text)?, self.read_metadata("node", text)?) {
+                    (Some(cluster), Some(node)) => Ok(Some(Owner { cluster, node })),
+                    _ => Err(Failure::Damaged("the file does not name its owner".into())),
+                }
+            }
             Some(other) => Err(Failure::Format(other)),
         }
     }
@@ -111,6 +148,14 @@ impl File {
     /// Returns the addresses through which the node rejoins its cluster.
     pub(crate) fn contacts(&self) -> Result<Vec<Address>, Failure> {
         Ok(self.read_metadata("contacts", |bytes| postcard::from_bytes(bytes).ok())?.unwrap_or_default())
+    }
+
+    /// Returns the log that has further commits, or `None` if the file is complete.
+    pub(crate) fn log(&self) -> Result<Option<LogReference>, Failure> {
+        self.read_metadata("log", |bytes| {
+            let (id, is_partly_applied) = postcard::from_bytes(bytes).ok()?;
+            Some(LogReference { id: LogId(id), is_partly_applied })
+        })
     }
 
     /// Reads a metadata value. Returns [`Failure::Damaged`] if `read` cannot decode it.
@@ -126,9 +171,9 @@ impl File {
         })
     }
 
-    /// Loads the saved store, which makes its new writes under the writer ID `writer`. Returns an empty store
-    /// if none was saved.
-    pub(crate) fn load(&self, writer: Writer, limits: Limits) -> Result<Store, Failure> {
+    /// Loads the saved store with the changes in `logged`. The store makes its new writes under the writer ID `writer`, and is
+    /// empty if none was saved.
+    pub(crate) fn load(&self, logged: &Records, writer: Writer, limits: Limits) -> Result<Store, Failure> {
         catch_corruption(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(Store::with_limits(writer, limits)),
@@ -142,7 +187,7 @@ impl File {
                     None
                 }
             });
-            let store = Store::load(records, writer, limits);
+            let store = Store::load(apply_changes(records, logged), writer, limits);
             match failure {
                 Some(error) => Err(error.into()),
                 None => store.map_err(|error| Error::Corrupted(error.to_string())),
@@ -150,8 +195,12 @@ impl File {
         })
     }
 
-    /// Returns `true` if committing `records` would reduce the total size of the stored records.
-    pub(crate) fn shrinks_with(&self, records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<bool, Failure> {
+    /// Returns `true` if committing `records` would reduce the total size of the records in this file and in `logged`.
+    pub(crate) fn shrinks_with<'a>(
+        &self,
+        records: impl Iterator<Item = RecordRef<'a>>,
+        logged: &Records,
+    ) -> Result<bool, Failure> {
         catch_corruption(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(false),
@@ -160,7 +209,11 @@ impl File {
             let mut before = 0;
             let mut after = 0;
             for (key, value) in records {
-                before += table.get(key.as_slice())?.map_or(0, |old| key.len() + old.value().len());
+                let old_len = match logged.get(key) {
+                    Some(old) => old.as_ref().map(Vec::len),
+                    None => table.get(key.as_slice())?.map(|old| old.value().len()),
+                };
+                before += old_len.map_or(0, |len| key.len() + len);
                 after += value.as_ref().map_or(0, |new| key.len() + new.len());
             }
             Ok(after < before)
@@ -173,11 +226,11 @@ impl File {
         catch_corruption(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
-    /// Commits the store's records and any new metadata in one transaction.
-    pub(crate) fn commit(
+    /// Commits the store's records and the metadata in one transaction.
+    pub(crate) fn commit<'a>(
         &self,
-        records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-        metadata: Option<Metadata<'_>>,
+        records: impl Iterator<Item = RecordRef<'a>> + Clone,
+        Metadata { owner, contacts, log }: Metadata<'_>,
         is_short_of_space: bool,
     ) -> Result<SizeChange, Failure> {
         catch_corruption(|| {
@@ -189,7 +242,7 @@ impl File {
                     // Remove the old records before inserting the new ones, because redb merges underfull
                     // pages on removal. Overwriting a large value in place would leave its small tombstone
                     // occupying a whole page.
-                    for key in records.keys() {
+                    for (key, _) in records.clone() {
                         let old = table.remove(key.as_slice())?;
                         change.removed_bytes += old.map_or(0, |old| key.len() + old.value().len());
                     }
@@ -203,13 +256,20 @@ impl File {
                     change.added_bytes += value.as_ref().map_or(0, |new| key.len() + new.len());
                 }
             }
-            if let Some(Metadata { owner, contacts }) = metadata {
+            {
                 let contacts = postcard::to_vec(contacts).expect("encoding to memory does not fail");
                 let mut about = transaction.open_table(ABOUT)?;
-                about.insert("format", FORMAT.to_le_bytes().as_slice())?;
+                let format = if log.is_some() { FORMAT_WITH_LOG } else { FORMAT };
+                about.insert("format", format.to_le_bytes().as_slice())?;
                 about.insert("cluster", owner.cluster.as_bytes())?;
                 about.insert("node", owner.node.as_bytes())?;
                 about.insert("contacts", contacts.as_slice())?;
+                if let Some(LogReference { id, is_partly_applied }) = log {
+                    let log = postcard::to_vec(&(id.0, is_partly_applied));
+                    about.insert("log", log.expect("encoding to memory does not fail").as_slice())?;
+                } else {
+                    about.remove("log")?;
+                }
             }
             transaction.commit()?;
             Ok(change)
@@ -224,6 +284,26 @@ impl Drop for File {
         // panic.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(database)));
     }
+}
+
+/// Returns the records that result from applying `changes` to `records`. Both are in key order.
+fn apply_changes(
+    records: impl Iterator<Item = (Vec<u8>, Vec<u8>)>,
+    changes: &Records,
+) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+    let mut records = records.peekable();
+    let mut changes = changes.iter().peekable();
+    from_fn(move || {
+        while let Some((key, value)) =
+            changes.next_if(|(key, _)| records.peek().is_none_or(|(next, _)| *key <= next))
+        {
+            records.next_if(|(replaced, _)| replaced == key);
+            if let Some(value) = value {
+                return Some((key.clone(), value.clone()));
+            }
+        }
+        records.next()
+    })
 }
 
 /// Runs `work` and converts a panic to `Failure::Damaged`, because a corrupt page can make redb panic.

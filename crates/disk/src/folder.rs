@@ -3,7 +3,7 @@
 
 use crate::durable::{create_directory, sync_directory};
 use crate::os::{file_id, open_private};
-use crate::{Medium, OpenError};
+use crate::{FileKind, Medium, OpenError};
 use redb::backends::FileBackend;
 use rumormill_core::rng::Rng;
 use std::cell::Cell;
@@ -11,7 +11,6 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-const FILE: &str = "state.redb";
 const LOCK: &str = "lock";
 const RESERVE: &str = "reserve";
 
@@ -23,9 +22,9 @@ const RESERVE_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub struct LockedDirectory {
     pub(crate) path: PathBuf,
-    /// Device and inode number of the state file when it was last opened. Used to detect that the file was
+    /// Device and inode number of each [`FileKind`] when it was last opened. Used to detect that the file was
     /// replaced.
-    opened_file_id: Cell<Option<(u64, u64)>>,
+    opened_file_ids: [Cell<Option<(u64, u64)>>; 2],
     lock: File,
 }
 
@@ -35,7 +34,14 @@ impl LockedDirectory {
         create_directory(path)?;
         let lock = open(&path.join(LOCK))?;
         check_lock_result(lock.try_lock())?;
-        Ok(Self { path: path.to_owned(), opened_file_id: Cell::new(None), lock })
+        Ok(Self { path: path.to_owned(), opened_file_ids: Default::default(), lock })
+    }
+
+    fn path_of(&self, kind: FileKind) -> PathBuf {
+        self.path.join(match kind {
+            FileKind::State => "state.redb",
+            FileKind::Log => "state.wal",
+        })
     }
 }
 
@@ -50,30 +56,31 @@ impl Drop for LockedDirectory {
 impl Medium for LockedDirectory {
     type File = FileBackend;
 
-    fn open(&self) -> io::Result<FileBackend> {
+    fn open(&self, kind: FileKind) -> io::Result<FileBackend> {
         // A cleanup job may have removed the directory while the node was running.
         create_directory(&self.path)?;
-        let file = open(&self.path.join(FILE))?;
+        let file = open(&self.path_of(kind))?;
         sync_directory(&self.path)?;
-        self.opened_file_id.set(file_id(&file.metadata()?));
+        self.opened_file_ids[kind as usize].set(file_id(&file.metadata()?));
         Ok(FileBackend::new(file))
     }
 
-    fn is_in_place(&self) -> bool {
-        match fs::metadata(self.path.join(FILE)) {
-            Ok(file) => file_id(&file) == self.opened_file_id.get(),
+    fn is_in_place(&self, kind: FileKind) -> bool {
+        match fs::metadata(self.path_of(kind)) {
+            Ok(file) => file_id(&file) == self.opened_file_ids[kind as usize].get(),
             // Only a missing file counts as removed. Any other error is reported by the next write.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }
 
-    fn set_aside(&self) -> io::Result<String> {
-        if !self.path.join(FILE).try_exists()? {
+    fn set_aside(&self, kind: FileKind) -> io::Result<String> {
+        let path = self.path_of(kind);
+        if !path.try_exists()? {
             return Ok("nothing (the file no longer exists)".to_owned());
         }
-        let mut names = (1..).map(|number| self.path.join(format!("{FILE}.damaged-{number}")));
+        let mut names = (1..).map(|number| path.with_added_extension(format!("damaged-{number}")));
         let free = names.find(|name| !name.exists()).expect("an unused name exists");
-        fs::rename(self.path.join(FILE), &free)?;
+        fs::rename(&path, &free)?;
         sync_directory(&self.path)?;
         Ok(free.display().to_string())
     }

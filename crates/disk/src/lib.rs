@@ -2,47 +2,60 @@
 //! cluster.
 //!
 //! The engine reports changed records ([`Saved`](rumormill_core::store::Saved)), and a [`Disk`] commits them
-//! atomically, with one sync of the file per commit. The file is read only at startup.
+//! atomically. A commit is appended to a write-ahead log with one sync. A commit that does not fit is a *checkpoint*: it moves
+//! the log's records into the state file, and clears the log. The files are read only at startup.
 //!
 //! It is safe to start from a file that is out of date or was restored from an old copy. Every start of a
 //! node writes under a new writer ID (node name and generation), so new writes cannot be confused with
 //! earlier writes that the file lacks. The node fetches those earlier writes from any peers that have them.
 //!
-//! The database is redb, which the `file` module encapsulates. [`LockedDirectory`] keeps the file in a directory;
+//! The state file is a redb database, which the `file` module encapsulates. [`LockedDirectory`] keeps the files in a directory;
 //! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
 //! clock. The caller decides when to commit.
 
 mod directory;
 mod disk;
 mod durable;
+mod error;
 mod file;
 mod folder;
+mod log;
 mod os;
 
-pub use disk::{CommitError, Disk, OpenError, Opened, QuarantinedFile};
+pub use disk::{Disk, Opened};
 #[doc(hidden)]
 pub use durable::sync_directory;
+pub use error::{CommitError, OpenError, QuarantinedFile};
 pub use folder::LockedDirectory;
 pub use redb::{BackendError, StorageBackend};
 
 use std::io;
 
-/// The location of a node's state file.
+/// One of the files that contain a node's store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileKind {
+    /// The store as of the last checkpoint.
+    State,
+    /// The commits since the last checkpoint.
+    Log,
+}
+
+/// The location of a node's files.
 pub trait Medium {
-    /// The storage backend for the database.
+    /// An open file.
     type File: StorageBackend;
 
-    /// Opens the file, creating it if necessary.
-    fn open(&self) -> io::Result<Self::File>;
+    /// Opens a file, creating it if necessary.
+    fn open(&self, kind: FileKind) -> io::Result<Self::File>;
 
-    /// Returns `false` if the state file has been removed or replaced since it was last opened. Writes
+    /// Returns `false` if a file has been removed or replaced since it was last opened. Writes
     /// through the open handle would then be lost.
-    fn is_in_place(&self) -> bool {
+    fn is_in_place(&self, _kind: FileKind) -> bool {
         true
     }
 
     /// Quarantines a damaged file and returns its new name. The next [`open`](Self::open) creates a new file.
-    fn set_aside(&self) -> io::Result<String>;
+    fn set_aside(&self, kind: FileKind) -> io::Result<String>;
 
     /// Reserves some disk space outside the state file, if enough is free.
     /// [`release_space`](Self::release_space) frees it when the disk is full.

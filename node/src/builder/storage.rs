@@ -170,7 +170,8 @@ async fn open_disk(
         source => StartError::Disk { folder: folder.clone(), source },
     })?;
     if let Some(damaged) = set_aside {
-        error!(folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
+        let remainder = if store.is_empty() { "an empty store" } else { "the data from before the damage" };
+        error!(folder = %folder.display(), "the state file is damaged; starting with {remainder}: {damaged}");
     }
     Ok((store, contacts, disk))
 }

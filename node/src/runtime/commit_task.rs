@@ -51,11 +51,18 @@ impl Default for CommitSchedule {
 pub(crate) trait StateFile: Debug + Send {
     /// See [`Disk::commit`].
     fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError>;
+
+    /// See [`Disk::request_checkpoint`].
+    fn request_checkpoint(&mut self) {}
 }
 
 impl StateFile for Disk<LockedDirectory> {
     fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         Disk::commit(self, changes, contacts)
+    }
+
+    fn request_checkpoint(&mut self) {
+        Disk::request_checkpoint(self);
     }
 }
 
@@ -172,6 +179,9 @@ impl CommitTask {
             let has_changes = !changes.store.is_empty();
             let saver = saver.clone();
             let mut committed = scheduling.spawn_blocking(move || {
+                if changes.has_purge() {
+                    disk.request_checkpoint();
+                }
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
                 let refused = |error: WriteFileError| CommitError::Refused(error.to_string());
                 let records = copies.save(changes.old_data_copies, changes.store).map_err(refused);
@@ -295,11 +305,16 @@ mod tests {
             let bytes = std::fs::read(directory.path().join(file)).expect("read the file");
             String::from_utf8_lossy(&bytes).contains(text)
         };
+        // The first commit is a checkpoint.
+        node.flush().await.expect("flush");
         node.set("password", "hunter2").await.expect("set");
+        node.flush().await.expect("flush");
         node.delete("password").await.expect("delete");
         node.flush().await.expect("flush");
+        assert!(contains("state.wal", "hunter2"));
         node.purge_history("password").await.expect("purge");
         assert!(contains("state.redb", "rumormill:purged:"));
+        assert!(!contains("state.wal", "hunter2"));
         assert!(!contains("history.log", "hunter2"));
         node.shutdown().await;
     }

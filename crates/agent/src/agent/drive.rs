@@ -5,6 +5,7 @@ use super::state::Agent;
 use crate::cluster::rebuild::OldDataCopy;
 use crate::history::HistoryBatch;
 use crate::incidents::Fault;
+use crate::keys::reserved::Family;
 use crate::services::MonitorOwner;
 use crate::services::network_checks::{RecentRuns, Report};
 use crate::tokens::revoked_token_id;
@@ -38,6 +39,12 @@ impl UncommittedChanges {
     pub fn is_empty(&self) -> bool {
         let Self { store, history, old_data_copies } = self;
         store.is_empty() && history.as_ref().is_none_or(HistoryBatch::is_empty) && old_data_copies.is_empty()
+    }
+
+    /// Returns `true` if the changes record a purge, after which no file may keep a replaced value.
+    pub fn has_purge(&self) -> bool {
+        let marks = [Family::KeyPurgeMark.prefix(), Family::PrefixPurgeMark.prefix()];
+        self.store.iter().any(|record| marks.iter().any(|prefix| record.is_under(prefix)))
     }
 }
 

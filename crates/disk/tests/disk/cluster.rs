@@ -16,7 +16,7 @@ use rumormill_sim::{check_on, swarm};
 fn recover_from_disk(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let mut rng = Rng::new(journal.seed);
     let medium = FaultyDisk::new(journal.seed);
-    medium.restore(journal.image.to_vec());
+    medium.restore(&journal.image);
     let open = || Disk::open(medium.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;
     for commit in journal.finished() {
@@ -46,7 +46,7 @@ fn recover_from_disk(journal: &Journal, writer: Writer, limits: Limits) -> Found
 fn recover_with_bit_flip(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let found = recover_from_disk(journal, writer.clone(), limits);
     let medium = FaultyDisk::new(journal.seed);
-    medium.restore(found.image.to_vec());
+    medium.restore(&found.image);
     if !journal.seed.is_multiple_of(3) {
         return found;
     }

@@ -1,7 +1,7 @@
 //! The I/O that commits cause.
 
 use crate::faulty_disk::FaultyDisk;
-use crate::support::{NOW, open};
+use crate::support::{NOW, open, set};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Value};
 
@@ -11,7 +11,7 @@ fn random_writes_to_ten_thousand_keys_read_nothing_from_the_file() {
     let medium = FaultyDisk::new(1);
     let mut opened = open(medium.clone(), "a", 1).expect("the disk is empty");
     let mut rng = Rng::new(1);
-    let bytes_read_by_opening = medium.bytes_read();
+    let bytes_read_by_opening = medium.traffic().bytes_read;
     for commit in 0..30 {
         let value = Value::text(&format!("{commit:032}")).expect("a short value");
         for _ in 0..1_000 {
@@ -20,5 +20,27 @@ fn random_writes_to_ten_thousand_keys_read_nothing_from_the_file() {
         }
         opened.disk.commit(opened.store.save(), &[]).expect("the disk works");
     }
-    assert_eq!(medium.bytes_read(), bytes_read_by_opening);
+    assert_eq!(medium.traffic().bytes_read, bytes_read_by_opening);
+}
+
+/// The writes fill the log several times, so the mean includes its checkpoints.
+#[test]
+fn single_small_write_costs_one_sync_and_less_than_two_kilobytes() {
+    const WRITES: usize = 6_000;
+    let medium = FaultyDisk::new(1);
+    let mut opened = open(medium.clone(), "a", 1).expect("the disk is empty");
+    for key in 0..10_000 {
+        set(&mut opened.store, &format!("key/{key:012}"), 0);
+    }
+    opened.disk.commit(opened.store.save(), &[]).expect("the disk works");
+    let mut rng = Rng::new(1);
+    let before = medium.traffic();
+    for _ in 0..WRITES {
+        set(&mut opened.store, &format!("key/{:012}", rng.below(10_000)), 1);
+        opened.disk.commit(opened.store.save(), &[]).expect("the disk works");
+    }
+    let bytes = (medium.traffic().bytes_written - before.bytes_written) / WRITES;
+    let syncs = medium.traffic().syncs - before.syncs;
+    assert!(bytes < 2_000, "{bytes} bytes");
+    assert!((WRITES + 1..WRITES + 20).contains(&syncs), "{syncs} syncs");
 }

@@ -8,7 +8,7 @@ use rumormill_core::{State, Store};
 use rumormill_disk::CommitError;
 
 /// Makes a random number of writes to a small set of keys, so that many writes are overwrites.
-fn write(store: &mut Store, dice: &mut Rng) {
+pub(crate) fn write(store: &mut Store, dice: &mut Rng) {
     for _ in 0..=dice.below(30) {
         set(store, &format!("{:0100}", dice.below(200)), dice.below(1 << 40));
     }
@@ -138,7 +138,10 @@ fn failed_commits_are_written_once_space_is_available() {
             }
         };
         assert!(matches!(refused, CommitError::Refused(_)), "{refused}");
-        write(&mut store, &mut dice);
+        // Overwrites could shrink the data, which would release the reserved space.
+        for number in 0..2_000 {
+            set(&mut store, &format!("new/{number:0100}"), number);
+        }
         disk.commit(store.save(), &[]).expect_err("it is still full");
         medium.limit_space(usize::MAX);
         disk.commit(store.save(), &[]).expect("space is available");
@@ -183,7 +186,7 @@ fn old_copy_of_a_disk_opens() {
     set(&mut store, "k", 2);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     drop(disk);
-    medium.restore(copy);
+    medium.restore(&copy);
     assert_eq!(read(&open(medium, "a", 2).expect("open the disk").store, "k"), Some(1));
 }
 
@@ -200,7 +203,7 @@ fn cloned_disk_counts_no_increment_twice() {
     increment(&mut store, 10);
     drop(disk);
     let clone = FaultyDisk::new(2);
-    clone.restore(medium.copy());
+    clone.restore(&medium.copy());
 
     let mut one = open(medium, "a", 2).expect("open the disk").store;
     let mut other = open(clone, "a", 3).expect("open the cloned disk").store;

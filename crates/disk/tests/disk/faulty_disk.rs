@@ -2,12 +2,16 @@
 //! can flip, space can run out, and a sync can do nothing. All faults are determined by the seed.
 
 use rumormill_core::rng::Rng;
-use rumormill_disk::{BackendError, Medium, StorageBackend};
+use rumormill_disk::{BackendError, FileKind, Medium, StorageBackend};
 use std::io::{self, ErrorKind};
+use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Size of an atomic write, in bytes.
 const SECTOR: usize = 512;
+
+/// The space that [`Medium::release_space`] frees, as in a real directory.
+const RESERVE_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone)]
 enum FileOperation {
@@ -15,41 +19,60 @@ enum FileOperation {
     Write { offset: usize, bytes: Vec<u8> },
 }
 
-/// A disk that holds one file. Clones refer to the same disk.
+/// A disk with one file of each kind. Clones refer to the same disk.
 #[derive(Debug, Clone)]
 pub(crate) struct FaultyDisk(Arc<Mutex<State>>);
 
 #[derive(Debug)]
+pub(crate) struct FaultyFile {
+    disk: FaultyDisk,
+    kind: FileKind,
+}
+
+#[derive(Debug)]
 struct State {
     rng: Rng,
-    /// The content of the file as a running process sees it, including unsynced writes.
-    file: Vec<u8>,
-    /// The content of the file as of the last sync. It survives a power failure.
-    flushed: Vec<u8>,
-    /// The changes since the last sync.
-    unflushed: Vec<FileOperation>,
+    files: [FileState; 2],
     /// Number of further writes or resizes until the power fails, or `None` if no failure is scheduled.
     writes_until_failure: Option<u64>,
-    /// Maximum length of the file.
+    /// Maximum length of both files together.
     space: usize,
+    is_reserve_released: bool,
     /// Probability that a sync does nothing, in parts per million.
     lazy_ppm: u32,
     set_aside: u32,
-    bytes_read: usize,
+    traffic: Traffic,
+}
+
+#[derive(Debug, Default)]
+struct FileState {
+    /// The content as a running process sees it, including unsynced writes.
+    content: Vec<u8>,
+    /// The content as of the last sync. It survives a power failure.
+    flushed: Vec<u8>,
+    /// The changes since the last sync.
+    unflushed: Vec<FileOperation>,
+}
+
+/// The I/O on a disk since its creation.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Traffic {
+    pub(crate) bytes_read: usize,
+    pub(crate) bytes_written: usize,
+    pub(crate) syncs: usize,
 }
 
 impl FaultyDisk {
     pub(crate) fn new(seed: u64) -> Self {
         let state = State {
             rng: Rng::new(seed),
-            file: Vec::new(),
-            flushed: Vec::new(),
-            unflushed: Vec::new(),
+            files: Default::default(),
             writes_until_failure: None,
             space: usize::MAX,
+            is_reserve_released: false,
             lazy_ppm: 0,
             set_aside: 0,
-            bytes_read: 0,
+            traffic: Traffic::default(),
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -63,16 +86,21 @@ impl FaultyDisk {
         self.state().writes_until_failure = Some(changes);
     }
 
+    pub(crate) fn has_power(&self) -> bool {
+        self.state().check_power().is_ok()
+    }
+
     pub(crate) fn limit_space(&self, space: usize) {
         self.state().space = space;
     }
 
-    pub(crate) fn bytes_read(&self) -> usize {
-        self.state().bytes_read
+    pub(crate) fn traffic(&self) -> Traffic {
+        self.state().traffic
     }
 
+    /// Returns the length of both files together.
     pub(crate) fn len(&self) -> usize {
-        self.state().file.len()
+        self.state().len()
     }
 
     /// Sets the probability that a sync does nothing, in parts per million.
@@ -83,24 +111,25 @@ impl FaultyDisk {
     /// Simulates a power failure followed by a restart. Each unsynced write is kept, lost or torn at random.
     pub(crate) fn cycle_power(&self) {
         let state = &mut *self.state();
-        let mut left = std::mem::take(&mut state.flushed);
-        for change in std::mem::take(&mut state.unflushed) {
-            match change {
-                FileOperation::Length(length) if state.rng.chance(500_000) => left.resize(length, 0),
-                FileOperation::Length(_) => {}
-                FileOperation::Write { offset, bytes } => {
-                    // A write is lost, complete or torn, with equal probability.
-                    let odds = [0, 1_000_000, 500_000][state.rng.below(3) as usize];
-                    for (at, sector) in (offset..).step_by(SECTOR).zip(bytes.chunks(SECTOR)) {
-                        if at + sector.len() <= left.len() && state.rng.chance(odds) {
-                            left[at..at + sector.len()].copy_from_slice(sector);
+        for file in &mut state.files {
+            let mut left = mem::take(&mut file.flushed);
+            for change in mem::take(&mut file.unflushed) {
+                match change {
+                    FileOperation::Length(length) if state.rng.chance(500_000) => left.resize(length, 0),
+                    FileOperation::Length(_) => {}
+                    FileOperation::Write { offset, bytes } => {
+                        // A write is lost, complete or torn, with equal probability.
+                        let odds = [0, 1_000_000, 500_000][state.rng.below(3) as usize];
+                        for (at, sector) in (offset..).step_by(SECTOR).zip(bytes.chunks(SECTOR)) {
+                            if at + sector.len() <= left.len() && state.rng.chance(odds) {
+                                left[at..at + sector.len()].copy_from_slice(sector);
+                            }
                         }
                     }
                 }
             }
+            *file = FileState::synced(left);
         }
-        state.file = left.clone();
-        state.flushed = left;
         state.writes_until_failure = None;
     }
 
@@ -113,106 +142,151 @@ impl FaultyDisk {
         self.state().writes_until_failure = None;
     }
 
-    /// Flips a random bit.
+    /// Flips a random bit of the state file.
     pub(crate) fn flip(&self) {
         let state = &mut *self.state();
-        if !state.file.is_empty() {
-            let at = state.rng.below(state.file.len() as u64) as usize;
-            let bit = 1 << state.rng.below(8);
-            state.file[at] ^= bit;
-            state.flushed = state.file.clone();
+        let file = &mut state.files[FileKind::State as usize];
+        if !file.content.is_empty() {
+            let at = state.rng.below(file.content.len() as u64) as usize;
+            file.content[at] ^= 1 << state.rng.below(8);
+            *file = FileState::synced(mem::take(&mut file.content));
         }
     }
 
-    /// Returns the content of the file.
-    pub(crate) fn copy(&self) -> Vec<u8> {
-        self.state().file.clone()
+    pub(crate) fn content(&self, kind: FileKind) -> Vec<u8> {
+        self.state().files[kind as usize].content.clone()
     }
 
-    /// Replaces the content of the file with an earlier copy.
-    pub(crate) fn restore(&self, copy: Vec<u8>) {
-        let state = &mut *self.state();
-        state.file = copy.clone();
-        state.flushed = copy;
-        state.unflushed.clear();
+    pub(crate) fn replace(&self, kind: FileKind, content: Vec<u8>) {
+        self.state().files[kind as usize] = FileState::synced(content);
+    }
+
+    /// Returns an image of both files.
+    pub(crate) fn copy(&self) -> Vec<u8> {
+        let state = self.content(FileKind::State);
+        [&state.len().to_le_bytes()[..], &state, &self.content(FileKind::Log)].concat()
+    }
+
+    /// Replaces the files of this disk with an earlier copy. An empty image is a new disk.
+    pub(crate) fn restore(&self, image: &[u8]) {
+        let (state, log) = match image.split_first_chunk() {
+            Some((state_len, files)) => files.split_at(usize::from_le_bytes(*state_len)),
+            None => (image, image),
+        };
+        self.replace(FileKind::State, state.to_vec());
+        self.replace(FileKind::Log, log.to_vec());
+    }
+}
+
+impl FileState {
+    fn synced(content: Vec<u8>) -> Self {
+        Self { flushed: content.clone(), content, unflushed: Vec::new() }
+    }
+}
+
+impl FileOperation {
+    fn length_after(&self, file: &[u8]) -> usize {
+        match self {
+            Self::Length(length) => *length,
+            Self::Write { offset, bytes } => (offset + bytes.len()).max(file.len()),
+        }
+    }
+
+    fn apply(&self, file: &mut Vec<u8>) {
+        file.resize(self.length_after(file), 0);
+        if let Self::Write { offset, bytes } = self {
+            file[*offset..offset + bytes.len()].copy_from_slice(bytes);
+        }
     }
 }
 
 impl State {
-    fn change(&mut self, change: FileOperation) -> Result<(), BackendError> {
-        match &mut self.writes_until_failure {
-            Some(0) => return Err(io::Error::other("the power has failed").into()),
-            Some(left) => *left -= 1,
-            None => {}
+    fn len(&self) -> usize {
+        self.files.iter().map(|file| file.content.len()).sum()
+    }
+
+    fn check_power(&self) -> io::Result<()> {
+        if self.writes_until_failure == Some(0) {
+            return Err(io::Error::other("the power has failed"));
         }
-        let length = match &change {
-            FileOperation::Length(length) => *length,
-            FileOperation::Write { offset, bytes } => (offset + bytes.len()).max(self.file.len()),
-        };
-        if length > self.space.max(self.file.len()) {
+        Ok(())
+    }
+
+    fn change(&mut self, kind: FileKind, change: FileOperation) -> Result<(), BackendError> {
+        self.check_power()?;
+        if let Some(left) = &mut self.writes_until_failure {
+            *left -= 1;
+        }
+        let space = self.space.saturating_add(if self.is_reserve_released { RESERVE_BYTES } else { 0 });
+        let free = space.saturating_sub(self.len());
+        let file = &mut self.files[kind as usize];
+        if change.length_after(&file.content).saturating_sub(file.content.len()) > free {
             return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
-        self.file.resize(length, 0);
-        if let FileOperation::Write { offset, bytes } = &change {
-            self.file[*offset..offset + bytes.len()].copy_from_slice(bytes);
-        }
-        self.unflushed.push(change);
+        change.apply(&mut file.content);
+        file.unflushed.push(change);
         Ok(())
     }
 }
 
-impl StorageBackend for FaultyDisk {
+impl StorageBackend for FaultyFile {
     fn len(&self) -> Result<u64, BackendError> {
-        Ok(self.state().file.len() as u64)
+        Ok(self.disk.state().files[self.kind as usize].content.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let mut state = self.state();
-        state.bytes_read += out.len();
+        let mut state = self.disk.state();
+        state.traffic.bytes_read += out.len();
         let offset = offset as usize;
-        let bytes =
-            state.file.get(offset..offset + out.len()).ok_or(io::Error::from(ErrorKind::UnexpectedEof))?;
-        out.copy_from_slice(bytes);
+        let bytes = state.files[self.kind as usize].content.get(offset..offset + out.len());
+        out.copy_from_slice(bytes.ok_or(io::Error::from(ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        self.state().change(FileOperation::Length(len as usize))
+        self.disk.state().change(self.kind, FileOperation::Length(len as usize))
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
-        let state = &mut *self.state();
-        if state.writes_until_failure == Some(0) {
-            return Err(io::Error::other("the power has failed").into());
-        }
+        let state = &mut *self.disk.state();
+        state.check_power()?;
+        state.traffic.syncs += 1;
         if !state.rng.chance(state.lazy_ppm) {
-            state.flushed = state.file.clone();
-            state.unflushed.clear();
+            let file = &mut state.files[self.kind as usize];
+            for change in file.unflushed.drain(..) {
+                change.apply(&mut file.flushed);
+            }
         }
         Ok(())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.state().change(FileOperation::Write { offset: offset as usize, bytes: data.to_vec() })
+        let mut state = self.disk.state();
+        state.traffic.bytes_written += data.len();
+        state.change(self.kind, FileOperation::Write { offset: offset as usize, bytes: data.to_vec() })
     }
 }
 
 impl Medium for FaultyDisk {
-    type File = Self;
+    type File = FaultyFile;
 
-    fn open(&self) -> io::Result<Self> {
-        Ok(self.clone())
+    fn open(&self, kind: FileKind) -> io::Result<FaultyFile> {
+        Ok(FaultyFile { disk: self.clone(), kind })
     }
 
-    fn set_aside(&self) -> io::Result<String> {
+    fn set_aside(&self, kind: FileKind) -> io::Result<String> {
         let state = &mut *self.state();
-        if state.writes_until_failure == Some(0) {
-            return Err(io::Error::other("the power has failed"));
-        }
-        state.file.clear();
-        state.flushed.clear();
-        state.unflushed.clear();
+        state.check_power()?;
+        state.files[kind as usize] = FileState::default();
         state.set_aside += 1;
         Ok(format!("damaged-{}", state.set_aside))
+    }
+
+    fn reserve_space(&self) {
+        self.state().is_reserve_released = false;
+    }
+
+    fn release_space(&self) {
+        self.state().is_reserve_released = true;
     }
 }

@@ -71,6 +71,27 @@ fn damaged_file_is_quarantined_and_the_store_starts_empty() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn log_that_is_removed_during_a_run_loses_no_commit() {
+    let path = place("log-removed");
+    let mut opened = open(take(&path), "a", 1).expect("a new directory");
+    for (key, removes_log) in [("checkpoint", false), ("logged", true), ("after", false), ("last", false)] {
+        set(&mut opened.store, key, 1);
+        opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
+        if removes_log {
+            fs::remove_file(path.join("state.wal")).expect("the log exists");
+        }
+    }
+    let snapshot = place("log-removed-snapshot");
+    fs::create_dir(&snapshot).expect("create the directory");
+    for file in ["state.redb", "state.wal"] {
+        fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
+    }
+    let opened = open(take(&snapshot), "a", 2).expect("open the directory");
+    assert_eq!((opened.store.len(), opened.set_aside), (4, None));
+}
+
 #[test]
 fn file_in_place_of_the_directory_is_an_error() {
     let path = place("not-a-folder");
@@ -88,7 +109,11 @@ fn only_the_owner_can_read_the_files() {
         |name: &str| fs::metadata(path.join(name)).expect("the path exists").permissions().mode() & 0o777;
     drop(open(take(&path), "a", 1).expect("a new directory"));
     assert_eq!((mode(""), mode("state.redb"), mode("lock")), (0o700, 0o600, 0o600));
+    let mut opened = open(take(&path), "a", 2).expect("open the directory");
+    opened.disk.commit(opened.store.save(), &[address("b")]).expect("the commit succeeds");
+    drop(opened);
+    assert_eq!(mode("state.wal"), 0o600);
     fs::set_permissions(path.join("state.redb"), fs::Permissions::from_mode(0o644)).expect("set permissions");
-    drop(open(take(&path), "a", 2).expect("open the directory"));
+    drop(open(take(&path), "a", 3).expect("open the directory"));
     assert_eq!(mode("state.redb"), 0o600);
 }

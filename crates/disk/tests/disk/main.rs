@@ -6,5 +6,6 @@ mod cost;
 mod faults;
 mod folder;
 mod faulty_disk;
+mod log;
 mod released;
 mod support;

@@ -5,6 +5,7 @@ use rumormill_testkit::cluster::{cluster_name, in_same_cluster};
 use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -112,6 +113,54 @@ fn durable_writes_survive_killing_all_nodes() {
         until("all nodes to converge", || {
             nodes.iter().all(|node| hash(node) == hash(&nodes[0])).then_some(())
         });
+    }
+}
+
+/// Overwrites one key with ascending numbers until the node exits. Returns the last acknowledged number.
+fn count_until_node_exits(url: &str, key: &str, mut number: u64, write_count: &AtomicU64) -> u64 {
+    let runtime = super::runtime();
+    let client = client(url).reusing_connections();
+    loop {
+        // The padding fills the write-ahead log, so that some kills interrupt a checkpoint.
+        let body = json!({ "value": [number + 1, "x".repeat(number as usize % 16 * 1_000)] });
+        if runtime.block_on(client.send::<Value>(Method::PUT, &format!("keys/{key}"), Some(&body))).is_err() {
+            return number;
+        }
+        number += 1;
+        write_count.fetch_add(1, Ordering::SeqCst);
+    }
+}
+
+/// No peer can repair what the disk loses.
+#[test]
+fn single_node_keeps_acknowledged_writes_through_kills() {
+    let data = data_directory("killed-alone");
+    let keys = ["a", "b", "c", "d"];
+    let mut acknowledged = [0; 4];
+    for round in 0..if is_nightly() { 200 } else { 6 } {
+        let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
+        for (key, number) in keys.iter().zip(acknowledged).filter(|(_, number)| *number > 0) {
+            let stored = node.request(&["get", key])["value"][0].as_u64().expect("a number");
+            assert!(
+                (number..=number + 1).contains(&stored),
+                "round {round}: {key} is {stored}, not {number}"
+            );
+        }
+        let write_count = Arc::new(AtomicU64::new(0));
+        let writers: Vec<_> = (keys.into_iter().zip(acknowledged))
+            .map(|(key, number)| {
+                let url = node.url.clone();
+                let write_count = write_count.clone();
+                thread::spawn(in_same_cluster(move || {
+                    count_until_node_exits(&url, key, number, &write_count)
+                }))
+            })
+            .collect();
+        until("some writes", || (write_count.load(Ordering::SeqCst) > 20 + round % 40).then_some(()));
+        kill(node.running.0.id());
+        for (number, writer) in acknowledged.iter_mut().zip(writers) {
+            *number = writer.join().expect("a writer finishes");
+        }
     }
 }
 

@@ -61,7 +61,7 @@ fn back_up_and_import(terminal: &Terminal) {
     assert_eq!(terminal.run("rumormill get color"), "blue\n");
     check(boot);
     until("the keys on the disk of c", || {
-        (run("grep -c light c/data/state.redb || true") != "0\n").then_some(())
+        (run("cat c/data/state.* | grep -c light || true") != "0\n").then_some(())
     });
 }
 
