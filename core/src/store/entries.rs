@@ -6,7 +6,7 @@
 
 use super::entry_key::EntryKey;
 use super::small_str::SmallStr;
-use super::sorted_list::{Order, Position, SortedList};
+use super::sorted_list::{Item, Order, Position, SortedList};
 use super::write::{Dot, Siblings, Write};
 use crate::time::Instant;
 use alloc::vec::Vec;
@@ -37,14 +37,41 @@ struct Slot {
 /// An item of the index by entry key.
 #[derive(Debug, Clone, Copy)]
 struct KeyIndexItem {
-    slot: u32,
+    /// The slot number, and [`Self::ONLY_TOMBSTONES`].
+    slot_and_flag: u32,
     /// The abbreviated entry key, which decides most comparisons without reading the slot.
     abbreviated_key: u32,
 }
 
+impl KeyIndexItem {
+    /// The bit that marks an entry that reads can skip.
+    const ONLY_TOMBSTONES: u32 = 1 << 31;
+
+    fn slot(self) -> u32 {
+        self.slot_and_flag & !Self::ONLY_TOMBSTONES
+    }
+
+    fn point_to(&mut self, slot: u32, writes: &[Write]) {
+        self.slot_and_flag = if is_live(writes) { slot } else { slot | Self::ONLY_TOMBSTONES };
+    }
+}
+
+impl Item for KeyIndexItem {
+    fn is_live(self) -> bool {
+        self.slot_and_flag & Self::ONLY_TOMBSTONES == 0
+    }
+}
+
+impl Item for (Dot, u32) {}
+
+/// Returns `true` if an entry has a write that is not a tombstone.
+fn is_live(writes: &[Write]) -> bool {
+    writes.iter().any(|write| !write.content.is_delete())
+}
+
 impl Order<SmallStr, KeyIndexItem> for Slots {
     fn key_of(&self, item: KeyIndexItem) -> SmallStr {
-        self[item.slot].entry_key.as_small_str().clone()
+        self[item.slot()].entry_key.as_small_str().clone()
     }
 
     fn compare_to(&self, key: &SmallStr, bound: Option<&SmallStr>) -> impl Fn(KeyIndexItem) -> Ordering {
@@ -52,12 +79,12 @@ impl Order<SmallStr, KeyIndexItem> for Slots {
         move |item| {
             item.abbreviated_key
                 .cmp(&abbreviation)
-                .then_with(|| self[item.slot].entry_key.as_small_str().cmp(key))
+                .then_with(|| self[item.slot()].entry_key.as_small_str().cmp(key))
         }
     }
 
     fn rebase(&self, item: &mut KeyIndexItem, bound: Option<&SmallStr>) {
-        item.abbreviated_key = self[item.slot].entry_key.as_small_str().abbreviated_sort_key(bound);
+        item.abbreviated_key = self[item.slot()].entry_key.as_small_str().abbreviated_sort_key(bound);
     }
 }
 
@@ -88,7 +115,7 @@ impl Entries {
     /// Returns the writes stored under `entry_key`, or an empty slice if there is no such entry.
     pub(super) fn get(&self, entry_key: &EntryKey) -> &[Write] {
         self.search_key(entry_key.as_small_str())
-            .map_or(&[], |position| &self.slots[self.by_key[position].slot].writes)
+            .map_or(&[], |position| &self.slots[self.by_key[position].slot()].writes)
     }
 
     /// Returns an iterator over all entries, in key order.
@@ -101,8 +128,18 @@ impl Entries {
         let (Ok(position) | Err(position)) = self.search_key(&SmallStr::new(start));
         self.by_key
             .iter_from(position)
-            .map(|item| &self.slots[item.slot])
+            .map(|item| &self.slots[item.slot()])
             .map(|slot| (&slot.entry_key, &*slot.writes))
+    }
+
+    /// Like [`iter_from`](Self::iter_from), but skips the entries that have only tombstones, almost without cost.
+    pub(super) fn iter_live_from(
+        &self,
+        start: &str,
+    ) -> impl Iterator<Item = (&EntryKey, &[Write])> + use<'_> {
+        let (Ok(position) | Err(position)) = self.search_key(&SmallStr::new(start));
+        let slots = self.by_key.iter_live_from(position).map(|item| &self.slots[item.slot()]);
+        slots.map(|slot| (&slot.entry_key, &*slot.writes))
     }
 
     /// Returns the entry key of the write `dot`, or `None` if the write is not stored.
@@ -134,15 +171,18 @@ impl Entries {
         more: Vec<Write>,
         summarize: impl Fn(&[Write]) -> T,
     ) -> (Vec<Write>, T, T) {
-        let slot = match self.search_key(entry_key.as_small_str()) {
-            Ok(position) => self.by_key[position].slot,
+        let item = match self.search_key(entry_key.as_small_str()) {
+            Ok(position) => self.by_key[position],
             Err(position) => {
-                let slot = u32::try_from(self.len()).expect("a store has fewer than 2^32 entries");
+                let slot = i32::try_from(self.len()).expect("a store has fewer than 2^31 entries");
+                let mut item = KeyIndexItem { slot_and_flag: 0, abbreviated_key: 0 };
+                item.point_to(slot.cast_unsigned(), &more);
                 self.slots.push(Slot { entry_key: entry_key.clone(), writes: Siblings::default() });
-                self.by_key.insert(position, KeyIndexItem { slot, abbreviated_key: 0 }, &self.slots);
-                slot
+                self.by_key.insert(position, item, &self.slots);
+                item
             }
         };
+        let slot = item.slot();
         more.iter().for_each(|write| index_dot(&mut self.by_dot, write.dot, slot));
         let writes = &mut self.slots[slot].writes;
         let before = summarize(writes);
@@ -150,6 +190,8 @@ impl Entries {
         let after = summarize(writes);
         if writes.is_empty() {
             self.remove_slot(slot);
+        } else if is_live(writes) != item.is_live() {
+            self.by_key.update(self.key_position(slot), |item| item.point_to(slot, &self.slots[slot].writes));
         }
         for write in &removed {
             if let Ok(position) = self.search_dot(write.dot) {
@@ -165,7 +207,7 @@ impl Entries {
         self.by_key.remove(self.key_position(slot), &self.slots);
         if slot != last {
             let position = self.key_position(last);
-            self.by_key[position].slot = slot;
+            self.by_key.update(position, |item| item.point_to(slot, &self.slots[last].writes));
             self.slots[last].writes.iter().for_each(|write| index_dot(&mut self.by_dot, write.dot, slot));
         }
         let moved = self.slots.pop();
@@ -194,7 +236,7 @@ impl Entries {
 /// Records that the write `dot` is stored in `slot`.
 fn index_dot(by_dot: &mut SortedList<Dot, (Dot, u32)>, dot: Dot, slot: u32) {
     match by_dot.search(&dot, &ByDot) {
-        Ok(position) => by_dot[position].1 = slot,
+        Ok(position) => by_dot.update(position, |item| item.1 = slot),
         Err(position) => by_dot.insert(position, (dot, slot), &ByDot),
     }
 }

@@ -77,6 +77,10 @@ fn register_values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
     })
 }
 
+fn has_element(entry: &[Write]) -> bool {
+    entry.iter().any(|write| write.content == Content::Element)
+}
+
 /// Returns the winning write of a register, which is the write with the latest timestamp. Ties are broken by
 /// writer ID and then by sequence number, so all replicas choose the same write.
 fn winning_write<'a>(entry: &'a [Write], context: &CausalContext) -> Option<(&'a Write, &'a Value)> {
@@ -101,7 +105,7 @@ pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &CausalContext
         Kind::MultiValue => {
             one(register_values(entry).map(|(write, _)| context.hash_dot(write.dot)).reduce(|a, b| a ^ b))
         }
-        Kind::Set => one(entry.iter().any(|write| write.content == Content::Element).then_some(0)),
+        Kind::Set => one(has_element(entry).then_some(0)),
         Kind::Counter => {
             let sum = counter::counter_subtotal(entry);
             VisibleValue {
@@ -175,12 +179,12 @@ impl Store {
         core::iter::successors(first_from(text), move |key| first_from(&[key.as_str(), "\u{1}"].concat()))
     }
 
-    /// Like [`iter_from`](Self::iter_from), but also yields the keys of deleted values, so that the caller can limit its
-    /// work in a long run of tombstones.
+    /// Like [`iter_from`](Self::iter_from), but also yields the keys of deleted counters whose totals are still stored, so that
+    /// the caller can limit its work. Other deleted values cost almost nothing.
     #[doc(hidden)]
     pub fn scan_from(&self, text: &str) -> impl Iterator<Item = (Key, Option<Reading<'_>>)> {
         let mut group = "";
-        let entry_keys = self.entries.iter_from(text);
+        let entry_keys = self.entries.iter_live_from(text);
         let firsts = entry_keys.filter(move |(entry_key, _)| {
             core::mem::replace(&mut group, entry_key.key_and_kind_prefix()) != entry_key.key_and_kind_prefix()
         });
@@ -328,7 +332,7 @@ impl Store {
 
     /// Returns `true` if the entry `entry_key` contains a live set element.
     pub(super) fn is_live_set_element(&self, entry_key: &EntryKey) -> bool {
-        self.entry(entry_key).iter().any(|write| write.content == Content::Element)
+        has_element(self.entry(entry_key))
     }
 
     /// Returns the sequence numbers seen from the writer whose counter subtotal is stored at `entry_key`.
@@ -339,11 +343,11 @@ impl Store {
         seen.cloned().unwrap_or_default()
     }
 
-    /// Returns the entries that make up the value of kind `kind` under `key`. A set or counter can have
-    /// several.
+    /// Returns the entries that make up the value of kind `kind` under `key`, except those with only tombstones. A set or
+    /// counter can have several.
     fn entries_of_value(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&EntryKey, &[Write])> {
         let group = EntryKey::format_key_and_kind_prefix(key, kind);
-        let entry_keys = self.entries.iter_from(&group);
+        let entry_keys = self.entries.iter_live_from(&group);
         entry_keys.take_while(move |(entry_key, _)| entry_key.as_bytes().starts_with(group.as_bytes()))
     }
 
@@ -374,9 +378,7 @@ impl Store {
                 (!values.is_empty()).then_some(Reading::MultiValue { values })
             }
             Kind::Set => {
-                let elements = self
-                    .entries_of_value(key, kind)
-                    .filter(|(entry_key, _)| self.is_live_set_element(entry_key));
+                let elements = self.entries_of_value(key, kind).filter(|(_, entry)| has_element(entry));
                 let elements: Vec<Value> =
                     elements.filter_map(|(entry_key, _)| entry_key.element()).collect();
                 (!elements.is_empty()).then_some(Reading::Set { elements })

@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use core::ops::{Index, IndexMut};
+use core::ops::Index;
 
 /// Maximum number of items in a chunk. An insertion or removal moves at most this many items.
 const CHUNK_MAX: usize = 512;
@@ -29,6 +29,14 @@ pub(super) trait Order<K, T> {
     fn rebase(&self, _item: &mut T, _bound: Option<&K>) {}
 }
 
+/// An item of a [`SortedList`].
+pub(super) trait Item: Copy {
+    /// Returns `false` if [`SortedList::iter_live_from`] skips this item.
+    fn is_live(self) -> bool {
+        true
+    }
+}
+
 /// A list of items of type `T`, each of which has a key of type `K`. The caller keeps the list sorted by key, by
 /// inserting each item at the position that `search` returns.
 #[derive(Debug, Clone)]
@@ -38,6 +46,8 @@ pub(super) struct SortedList<K, T> {
     /// `chunk_separator_keys[n]` is greater than the keys in `chunks[n]`, and less than or equal to those in
     /// `chunks[n + 1]`.
     chunk_separator_keys: Vec<K>,
+    /// The number of live items in each chunk.
+    live_counts: Vec<u16>,
     len: usize,
 }
 
@@ -48,7 +58,7 @@ pub(super) struct Position {
     offset: usize,
 }
 
-impl<K: Ord, T: Copy> SortedList<K, T> {
+impl<K: Ord, T: Item> SortedList<K, T> {
     pub(super) fn len(&self) -> usize {
         self.len
     }
@@ -85,10 +95,28 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         first.iter().chain(self.chunks.iter().skip(position.chunk + 1).flatten()).copied()
     }
 
+    /// Like [`iter_from`](Self::iter_from), for the live items. It does not read chunks that have none.
+    pub(super) fn iter_live_from(&self, position: Position) -> impl Iterator<Item = T> + use<'_, K, T> {
+        let chunks = (position.chunk..self.chunks.len()).filter(|chunk| self.live_counts[*chunk] > 0);
+        let items = chunks.flat_map(move |chunk| {
+            &self.chunks[chunk][if chunk == position.chunk { position.offset } else { 0 }..]
+        });
+        items.copied().filter(|item| item.is_live())
+    }
+
+    /// Changes an item, which must keep its key.
+    pub(super) fn update(&mut self, Position { chunk, offset }: Position, change: impl FnOnce(&mut T)) {
+        let item = &mut self.chunks[chunk][offset];
+        self.live_counts[chunk] -= u16::from(item.is_live());
+        change(item);
+        self.live_counts[chunk] += u16::from(item.is_live());
+    }
+
     pub(super) fn insert(&mut self, position: Position, mut item: T, order: &impl Order<K, T>) {
         let Position { mut chunk, mut offset } = position;
         if self.chunks.is_empty() {
             self.chunks.push(Vec::new());
+            self.live_counts.push(0);
         }
         if self.chunks[chunk].len() == CHUNK_MAX {
             self.split(chunk, order);
@@ -99,13 +127,14 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         }
         order.rebase(&mut item, self.chunk_separator_keys[..chunk].last());
         self.chunks[chunk].insert(offset, item);
+        self.live_counts[chunk] += u16::from(item.is_live());
         self.len += 1;
     }
 
     pub(super) fn remove(&mut self, Position { chunk, offset }: Position, order: &impl Order<K, T>) {
         self.len -= 1;
         let items = &mut self.chunks[chunk];
-        items.remove(offset);
+        self.live_counts[chunk] -= u16::from(items.remove(offset).is_live());
         if items.len() < items.capacity() / 3 {
             items.shrink_to_fit();
         }
@@ -121,6 +150,9 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         let mut right = right.to_vec();
         let bound = order.key_of(right[0]);
         right.iter_mut().for_each(|item| order.rebase(item, Some(&bound)));
+        let right_live_count = right.iter().map(|item| u16::from(item.is_live())).sum();
+        self.live_counts[chunk] -= right_live_count;
+        self.live_counts.insert(chunk + 1, right_live_count);
         self.chunks[chunk] = left;
         self.chunks.insert(chunk + 1, right);
         self.chunk_separator_keys.insert(chunk, bound);
@@ -136,6 +168,7 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         right.iter_mut().for_each(|item| order.rebase(item, self.chunk_separator_keys[..chunk].last()));
         *left = [&left[..], &right[..]].concat();
         self.chunks.remove(chunk + 1);
+        self.live_counts[chunk] += self.live_counts.remove(chunk + 1);
         self.chunk_separator_keys.remove(chunk);
         true
     }
@@ -143,7 +176,7 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
 
 impl<K, T> Default for SortedList<K, T> {
     fn default() -> Self {
-        Self { chunks: Vec::new(), chunk_separator_keys: Vec::new(), len: 0 }
+        Self { chunks: Vec::new(), chunk_separator_keys: Vec::new(), live_counts: Vec::new(), len: 0 }
     }
 }
 
@@ -155,12 +188,6 @@ impl<K, T> Index<Position> for SortedList<K, T> {
     }
 }
 
-impl<K, T> IndexMut<Position> for SortedList<K, T> {
-    fn index_mut(&mut self, position: Position) -> &mut T {
-        &mut self.chunks[position.chunk][position.offset]
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -168,23 +195,34 @@ mod tests {
     use alloc::collections::BTreeSet;
 
     /// An item is a key and the bound of its chunk, so that a search detects a missing call to `rebase`.
-    type Item = (u64, Option<u64>);
+    type Pair = (u64, Option<u64>);
+
+    impl Item for Pair {
+        fn is_live(self) -> bool {
+            is_live(self.0)
+        }
+    }
+
+    /// The other keys fill several chunks.
+    fn is_live(key: u64) -> bool {
+        key.is_multiple_of(7) && !(500..2_500).contains(&key)
+    }
 
     struct Checked;
 
-    impl Order<u64, Item> for Checked {
-        fn key_of(&self, item: Item) -> u64 {
+    impl Order<u64, Pair> for Checked {
+        fn key_of(&self, item: Pair) -> u64 {
             item.0
         }
 
-        fn compare_to(&self, key: &u64, bound: Option<&u64>) -> impl Fn(Item) -> Ordering {
+        fn compare_to(&self, key: &u64, bound: Option<&u64>) -> impl Fn(Pair) -> Ordering {
             move |item| {
                 assert_eq!(item.1.as_ref(), bound);
                 item.0.cmp(key)
             }
         }
 
-        fn rebase(&self, item: &mut Item, bound: Option<&u64>) {
+        fn rebase(&self, item: &mut Pair, bound: Option<&u64>) {
             item.1 = bound.copied();
         }
     }
@@ -193,7 +231,7 @@ mod tests {
     #[test]
     fn random_operations_match_btree_set() {
         let mut rng = Rng::new(1);
-        let mut list = SortedList::<u64, Item>::default();
+        let mut list = SortedList::<u64, Pair>::default();
         let mut set = BTreeSet::new();
         for insert_percent in [90, 3, 60, 0] {
             for _ in 0..15_000 {
@@ -203,6 +241,8 @@ mod tests {
                 let (Ok(position) | Err(position)) = found;
                 let following = list.iter_from(position).map(|item| item.0);
                 assert!(following.take(3).eq(set.range(key..).copied().take(3)));
+                let next_live = list.iter_live_from(position).next().map(|item| item.0);
+                assert_eq!(next_live, set.range(key..).copied().find(|key| is_live(*key)));
                 assert_eq!(found.ok().map(|position| list[position].0), set.get(&key).copied());
                 if inserts && set.insert(key) {
                     list.insert(position, (key, None), &Checked);
@@ -212,13 +252,15 @@ mod tests {
             }
             assert!(list.iter_from(Position::default()).map(|item| item.0).eq(set.iter().copied()));
             assert_eq!(list.len(), set.len());
+            let live_count = |items: &Vec<Pair>| items.iter().filter(|item| item.is_live()).count() as u16;
+            assert_eq!(list.live_counts, list.chunks.iter().map(live_count).collect::<Vec<_>>());
         }
     }
 
     #[test]
     fn sparse_and_empty_chunks_are_merged_in_either_direction() {
         for (is_ascending, kept) in [(true, 100), (false, 100), (true, 0), (false, 0)] {
-            let mut list = SortedList::<u64, Item>::default();
+            let mut list = SortedList::<u64, Pair>::default();
             for key in 0..10_000 {
                 list.insert(list.search(&key, &Checked).expect_err("a new key"), (key, None), &Checked);
             }

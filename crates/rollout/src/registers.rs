@@ -173,7 +173,7 @@ pub(crate) fn planned_key(register: &str) -> Option<Key> {
 
 /// Returns the keys that start with `prefix`, including those that have only tombstones.
 pub(crate) fn keys_under(store: &Store, prefix: &str) -> Vec<Key> {
-    store.scan_from(prefix).map(|(key, _)| key).take_while(|key| key.as_str().starts_with(prefix)).collect()
+    store.keys_from(prefix).take_while(|key| key.as_str().starts_with(prefix)).collect()
 }
 
 fn report_key_prefix(plan: &Plan) -> String {

@@ -109,6 +109,9 @@ fn assert_sound(store: &Store) {
     let all = Dot { writer: 0, sequence: 0 }..=Dot { writer: u32::MAX, sequence: u32::MAX };
     assert!(store.entries.entry_keys_of(all).eq(standing), "2: index of stored writes");
     assert!(store.entries.iter().is_sorted_by(|(a, _), (b, _)| a < b), "2: index of entry keys");
+    let live = store.entries.iter().filter(|(_, entry)| entry.iter().any(|write| !write.content.is_delete()));
+    let indexed = store.entries.iter_live_from("").map(|(entry_key, _)| entry_key);
+    assert!(indexed.eq(live.map(|(entry_key, _)| entry_key)), "2: index of live entries");
     let ending = |is_listed: fn(&Write) -> bool| -> BTreeSet<(Instant, Dot)> {
         let listed = writes().filter(|(_, write)| is_listed(write));
         listed.map(|(_, write)| (write.expires_at, write.dot)).collect()
