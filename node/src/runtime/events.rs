@@ -5,6 +5,7 @@
 //! status requests while the node is observed.
 
 use super::catalog_watchers::CatalogWatchers;
+use super::encoded_entries::EncodedEntries;
 use crate::observability::subscription::{
     KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, is_watched_under_any,
 };
@@ -18,6 +19,7 @@ use rumormill_api::views::{SURVEY_INTERVAL, SURVEYED};
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::store::RATE_PREFIX;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};
+use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
@@ -85,6 +87,7 @@ pub(crate) struct EventHub {
     recent_key_changes: VecDeque<KeyChange>,
     /// The number of the latest change.
     last_change_number: u64,
+    encoded_entries: RefCell<EncodedEntries>,
     pub(crate) timings: LatencyHistograms,
     pub(crate) minutes: MinuteStats,
 }
@@ -112,6 +115,7 @@ impl EventHub {
             stream_id: RandomState::new().hash_one(std::process::id()),
             recent_key_changes: VecDeque::new(),
             last_change_number: 0,
+            encoded_entries: RefCell::default(),
             timings: LatencyHistograms::new(now),
             minutes: MinuteStats::new(engine, now),
         }
@@ -156,7 +160,8 @@ impl EventHub {
 
     /// Converts a change to a watch event with the current value and a resumable ID.
     pub(crate) fn to_watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> WatchEvent {
-        let entry = convert::entry_of_kind(engine, &change.key, change.kind);
+        let encode = || convert::entry_of_kind(engine, &change.key, change.kind);
+        let entry = self.encoded_entries.borrow_mut().get(&change.key, change.kind, encode);
         let mut event =
             WatchEvent::new(change.at.as_micros(), change.key.as_str().to_owned(), change.kind, entry);
         event.id = Some(self.event_id(change.sequence));
@@ -220,6 +225,7 @@ impl EventHub {
         if !is_listed(key.as_str()) {
             return None;
         }
+        self.encoded_entries.get_mut().on_changed(key, *kind);
         self.last_change_number += 1;
         let number = self.last_change_number;
         let key = key.clone();

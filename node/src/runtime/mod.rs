@@ -2,6 +2,7 @@
 
 pub(crate) mod logic;
 pub(crate) mod uplink;
+mod encoded_entries;
 pub mod events;
 mod catalog_watchers;
 pub(crate) mod status;
