@@ -100,6 +100,13 @@ impl fmt::Display for InvalidPrefix {
 
 impl std::error::Error for InvalidPrefix {}
 
+/// Returns the longest prefix of both strings.
+#[doc(hidden)]
+pub fn common_prefix<'a>(left: &'a str, right: &str) -> &'a str {
+    let len = left.bytes().zip(right.bytes()).take_while(|(left, right)| left == right).count();
+    &left[..left.floor_char_boundary(len)]
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -21,15 +21,27 @@ const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_sec
 /// The header of a stream that has only a part of the requested data. It lists the included key prefixes or members.
 const LIMITED_TO: HeaderName = HeaderName::from_static("rumormill-limited-to");
 
+/// The header of a request for only some of the keys under its prefix. It lists their prefixes.
+const ONLY: HeaderName = HeaderName::from_static("rumormill-only");
+
 /// Marks the response to a watch as [limited](WatchStream::limited_to) to `parts`.
 pub(crate) fn declare_limit(parts: &[String], headers: &mut HeaderMap) {
-    let encoded: Vec<_> = parts.iter().map(|part| query_value(part)).collect();
-    let value = HeaderValue::try_from(encoded.join(",")).expect("percent-encoded text is ASCII");
+    let value = HeaderValue::try_from(encode_list(parts)).expect("percent-encoded text is ASCII");
     headers.insert(LIMITED_TO, value);
 }
 
-fn parse_limit(value: &HeaderValue) -> Vec<String> {
-    let parts = value.as_bytes().split(|byte| *byte == b',').filter(|part| !part.is_empty());
+/// Returns the prefixes to which a client has narrowed its watch, if it has.
+pub(crate) fn requested_parts(headers: &HeaderMap) -> Option<Vec<String>> {
+    headers.contains_key(ONLY).then(|| headers.get_all(ONLY).iter().flat_map(parse_list).collect())
+}
+
+fn encode_list(parts: &[String]) -> String {
+    parts.iter().map(|part| query_value(part)).collect::<Vec<_>>().join(",")
+}
+
+fn parse_list(value: &HeaderValue) -> Vec<String> {
+    let parts =
+        value.as_bytes().split(|byte| *byte == b',').map(<[u8]>::trim_ascii).filter(|part| !part.is_empty());
     parts.map(|part| percent_decode(part).decode_utf8_lossy().into_owned()).collect()
 }
 
@@ -52,14 +64,15 @@ impl Client {
         self.subscribe("watch/cluster", None).await
     }
 
-    /// Like [`subscribe`](Self::subscribe), but fails with the status 503 unless the node is ready.
+    /// Like [`subscribe`](Self::subscribe), but fails with the status 503 unless the node is ready. Unless `only` is empty, the node
+    /// may omit the keys that start with none of its prefixes.
     ///
     /// # Errors
     /// See [`ClientError`].
     #[doc(hidden)]
-    pub async fn follow_if_ready(&self, path: &str) -> Result<WatchStream, ClientError> {
+    pub async fn follow_if_ready(&self, path: &str, only: &[String]) -> Result<WatchStream, ClientError> {
         self.request(Method::GET, "/readyz", &[], None).await?;
-        let stream = self.subscribe(path, None).await?;
+        let stream = self.open_stream(path, only, None).await?;
         // Check again, because the node may have restarted between the two requests.
         self.request(Method::GET, "/readyz", &[], None).await?;
         Ok(stream)
@@ -70,17 +83,30 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn subscribe(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
-        let (response, _) =
-            self.request(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
+        self.open_stream(path, &[], after).await
+    }
+
+    async fn open_stream(
+        &self,
+        path: &str,
+        only: &[String],
+        after: Option<&str>,
+    ) -> Result<WatchStream, ClientError> {
+        let mut headers = Vec::from_iter(after.map(|id| (HeaderName::from_static("last-event-id"), id)));
+        let encoded = encode_list(only);
+        if !only.is_empty() {
+            headers.push((ONLY, &encoded));
+        }
+        let (response, _) = self.request(Method::GET, &format!("/api/v1/{path}"), &headers, None).await?;
         let client = self.clone();
         let path = path.to_owned();
         let position = after.map(str::to_owned);
         Ok(WatchStream {
             client,
             path,
+            only: only.to_vec(),
             last_event_id: position,
-            limited_to: response.headers().get(LIMITED_TO).map(parse_limit),
+            limited_to: response.headers().get(LIMITED_TO).map(parse_list),
             body: response.into_body(),
             buffer: Vec::new(),
             partial_event: PartialEvent::default(),
@@ -102,6 +128,7 @@ pub enum WatchItem {
 pub struct WatchStream {
     client: Client,
     path: String,
+    only: Vec<String>,
     /// The ID of the last event, or of the position at which the stream started.
     last_event_id: Option<String>,
     limited_to: Option<Vec<String>>,
@@ -140,7 +167,7 @@ impl WatchStream {
     }
 
     pub(super) async fn reopen(&self) -> Result<Self, ClientError> {
-        self.client.subscribe(&self.path, self.last_event_id.as_deref()).await
+        self.client.open_stream(&self.path, &self.only, self.last_event_id.as_deref()).await
     }
 
     /// Waits for the next item. Returns `None` when the node ends the stream.

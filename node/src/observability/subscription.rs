@@ -205,6 +205,8 @@ impl Subscriptions {
     }
 }
 
+/// Returns `true` if a watch of one of `prefixes`, which are sorted and disjoint, reports `key`.
 pub(crate) fn is_watched_under_any(key: &Key, prefixes: &[String]) -> bool {
-    prefixes.iter().any(|prefix| is_watched(key.as_str(), prefix))
+    let preceding = &prefixes[..prefixes.partition_point(|prefix| prefix.as_str() <= key.as_str())];
+    preceding.last().is_some_and(|prefix| is_watched(key.as_str(), prefix))
 }

@@ -3,7 +3,7 @@
 use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::keys::convert::{self, Entry};
-use rumormill_agent::keys::reserved::{is_listed, is_watched};
+use rumormill_agent::keys::reserved::{is_listed, is_watched, is_within_watch};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// Size of keys and values at which a page ends. The key that reaches this size is still included.
 pub(super) const PAGE_BYTES: usize = 64 * 1_024;
 
-/// Number of deleted keys after which a call returns to the driver.
+/// Number of hidden keys and deleted counters after which a call returns to the driver.
 pub(super) const SKIPPED_MAX: usize = 2_000;
 
 /// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only a `ScopedReader` creates one.
@@ -26,6 +26,21 @@ impl KeySelection {
     /// Returns the selected keys that a watch reports.
     pub(crate) fn watched(self) -> Self {
         Self { is_for_watch: true, ..self }
+    }
+
+    /// Returns the selected keys that start with one of `parts`. A part does not reveal reserved keys that the selection hides.
+    pub(crate) fn narrowed(self, parts: &[String]) -> Self {
+        let mut prefixes: Vec<String> = Vec::new();
+        for selected in self.prefixes.iter() {
+            if parts.iter().any(|part| selected.starts_with(part)) {
+                prefixes.push(selected.clone());
+            } else {
+                prefixes.extend(parts.iter().filter(|part| is_within_watch(part, selected)).cloned());
+            }
+        }
+        prefixes.sort_unstable();
+        prefixes.dedup_by(|later, kept| later.starts_with(&*kept));
+        Self { prefixes: prefixes.into(), ..self }
     }
 
     /// Returns `true` if no key can be in the selection.
@@ -67,7 +82,7 @@ pub(crate) struct Page<T> {
 pub(super) enum Remainder {
     Empty,
     NotEmpty,
-    /// Only deleted keys follow up to this key, and later keys have not been examined.
+    /// Only skipped keys follow up to this key, and later keys have not been examined.
     UnknownAfter(Key),
 }
 
@@ -103,7 +118,9 @@ pub(super) fn read<T: PageItem>(
     let mut page = Page::new();
     let mut skipped = 0;
     let mut previous: Option<Key> = None;
-    for prefix in selection.prefixes.iter() {
+    for prefix in
+        selection.prefixes.iter().skip_while(|prefix| prefix.as_str() < after && !after.starts_with(*prefix))
+    {
         // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
         for (key, reading) in engine.state().scan_from(after.max(prefix)) {
             if !key.as_str().starts_with(prefix) {

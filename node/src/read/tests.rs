@@ -7,6 +7,7 @@ use crate::{Node, NodeHandle};
 use rumormill_agent::keys::convert::Entry;
 use rumormill_api::Role;
 use rumormill_api::access::Scope;
+use rumormill_core::store;
 use rumormill_replica::trust::{Claims, Invalidated, Key, LatestToken};
 use serde_json::json;
 use std::net::TcpListener;
@@ -57,7 +58,7 @@ async fn key_outside_the_scope_is_absent() {
     let reader = start().await;
     fill(reader.node(), "x").await;
     for (name, expected) in [("a/1", 1), ("b/1", 0)] {
-        let key = rumormill_core::store::Key::new(name).expect("a key");
+        let key = store::Key::new(name).expect("a key");
         assert_eq!(reader.entries::<Entry>(&key).await.expect("a read").len(), expected);
     }
 }
@@ -104,7 +105,7 @@ async fn reads_fail_immediately_after_a_revocation() {
 
 #[tokio::test]
 #[ignore = "second tier"]
-async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
+async fn runs_of_deleted_keys_take_one_call_and_cause_no_empty_page() {
     let reader = start().await;
     let node = reader.node();
     for prefix in ["a/1/", "a/3/", "c/"] {
@@ -120,14 +121,66 @@ async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
     node.set("a/4", 1).await.expect("set");
     let selection = reader.select("");
     let first = node.call_driver(move |driver| page::read::<Entry>(driver.engine(), &selection, "", 10));
-    assert!(matches!(first.await.expect("a page").remainder, Remainder::UnknownAfter(_)));
-
-    let mut scan = KeyScan::new(&reader, reader.select(""));
-    for (key, cursor) in [("a/2", Some("a/2")), ("a/4", None)] {
-        assert_eq!(scan.next_page::<Entry>().await.expect("a page")[0].key, key);
-        assert_eq!(scan.cursor(), cursor);
-    }
+    let first = first.await.expect("a page");
+    assert_eq!((first.items.len(), first.remainder), (2, Remainder::Empty));
     let feed =
         WatchFeed::start(reader.clone(), reader.select("c/"), WatchFrom::Current).await.expect("a watch");
     assert!(matches!(feed.preamble(), Preamble::Everything { is_empty: true, .. }));
+}
+
+#[tokio::test]
+async fn run_of_hidden_keys_takes_several_calls_and_causes_no_empty_page() {
+    let node = Node::test_builder().start().await.expect("the node starts");
+    let hide = node.call_agent(|agent, now| {
+        for number in 0..SKIPPED_MAX + 10 {
+            let key = store::Key::new(&format!("rumormill:unknown:{number}")).expect("a valid key");
+            agent.engine_mut(now).set(&key, store::Value::text("").expect("short"), None, now).expect("set");
+        }
+    });
+    hide.await.expect("the node is running");
+    node.set("a", 1).await.expect("set");
+    node.set("z", 1).await.expect("set");
+    let reader = ScopedReader::unrestricted(&node);
+    let selection = reader.select("").watched();
+    let mut scan = KeyScan::new(&reader, selection.clone());
+    let first = node.call_driver(move |driver| page::read::<Entry>(driver.engine(), &selection, "", 10));
+    assert!(matches!(first.await.expect("a page").remainder, Remainder::UnknownAfter(_)));
+    for (key, cursor) in [("a", Some("a")), ("z", None)] {
+        assert_eq!(scan.next_page::<Entry>().await.expect("a page")[0].key, key);
+        assert_eq!(scan.cursor(), cursor);
+    }
+}
+
+#[tokio::test]
+async fn narrowed_watch_reports_only_its_parts_within_the_scope() {
+    let reader = start().await;
+    let keys = ["a/1", "a/2", "a/3", "b/1", "c/1"];
+    let parts = ["c", "a/3", "b/", "a/1", "a/1/x", "rumormill:"].map(str::to_owned);
+    let selection = reader.select("").narrowed(&parts);
+    for key in keys {
+        reader.node().set(key, 1).await.expect("set");
+    }
+    let mut feed = WatchFeed::start(reader.clone(), selection, WatchFrom::Current).await.expect("a watch");
+    // The first page is the snapshot, and the second has the changes.
+    for value in [2, 3] {
+        let page = feed.next_page().await.expect("a page");
+        assert_eq!(page.iter().map(|event| &event.key).collect::<Vec<_>>(), ["a/1", "a/3", "c/1"]);
+        for key in keys {
+            reader.node().set(key, value).await.expect("set");
+        }
+    }
+}
+
+#[tokio::test]
+async fn watchers_of_a_large_set_receive_each_change() {
+    let reader = start().await;
+    let watch = async || WatchFeed::start(reader.clone(), reader.select(""), WatchFrom::Now).await;
+    let mut feeds = [watch().await.expect("a watch"), watch().await.expect("a watch")];
+    for element in ["x".repeat(1_000), "second".to_owned(), "third".to_owned()] {
+        reader.node().set_add("a/set", element.as_str()).await.expect("add");
+        for feed in &mut feeds {
+            let page = feed.next_page().await.expect("a page");
+            assert!(page[0].entry.as_ref().expect("the set exists").value.0.get().contains(&element));
+        }
+    }
 }

@@ -73,10 +73,11 @@ pub(crate) struct ClusterView {
     pub(crate) is_partial: bool,
 }
 
-/// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
-/// cannot fix.
+/// Watches the keys under `prefix` and passes each update to `emit`. Unless `only` is empty, the node may omit the keys that
+/// start with none of its prefixes. Returns only on an error that retrying cannot fix.
 pub(crate) async fn watch_keys(
     prefix: &str,
+    only: &[String],
     target: &TargetNode,
     mut emit: impl FnMut(KeyUpdate),
 ) -> anyhow::Error {
@@ -96,7 +97,7 @@ pub(crate) async fn watch_keys(
             emit(KeyUpdate::Snapshot(snapshot));
         }
     };
-    let error = watch_events(&path, target, on_event).await;
+    let error = watch_events(&path, only, target, on_event).await;
     if prefix.is_empty() { error } else { error.context(format!("failed to watch the prefix '{prefix}'")) }
 }
 
@@ -107,7 +108,7 @@ pub(crate) async fn watch_values<T: DeserializeOwned>(
     target: &TargetNode,
     mut emit: impl FnMut(T),
 ) -> anyhow::Error {
-    watch_events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut emit)).await
+    watch_events(&format!("watch/{path}"), &[], target, |value, _| value.map_or((), &mut emit)).await
 }
 
 /// Watches the members and services and passes each view to `emit`. Returns only on an error that retrying cannot
@@ -135,11 +136,12 @@ pub(crate) async fn watch_cluster(target: &TargetNode, mut emit: impl FnMut(Clus
         }
         emit(ClusterView { catalog: view, is_partial: stream.limited_to().is_some() });
     };
-    watch_events("watch/cluster", target, on_view).await
+    watch_events("watch/cluster", &[], target, on_view).await
 }
 
 async fn watch_events<T: DeserializeOwned>(
     path: &str,
+    only: &[String],
     target: &TargetNode,
     mut emit: impl FnMut(Option<T>, &WatchStream),
 ) -> anyhow::Error {
@@ -155,7 +157,7 @@ async fn watch_events<T: DeserializeOwned>(
                 latest_client = renewed;
             }
             let client = latest_client.clone();
-            async move { client.follow_if_ready(path).await }
+            async move { client.follow_if_ready(path, only).await }
         };
         let on_failure = |error: &ClientError| match error {
             ClientError::Untrusted { .. } | ClientError::Route { .. } if !was_connected => {

@@ -4,18 +4,19 @@
 
 use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
-use crate::client::declare_limit;
+use crate::client::{declare_limit, requested_parts};
 use crate::handle::NodeHandle;
 use crate::http::api::sse;
 use crate::http::policy::{RoutePolicy, ScopeRule};
-use crate::http::problem::{Failure, QueryString};
+use crate::http::problem::{Failure, QueryString, problem};
 use crate::http::routes::{Routes, endpoint};
 use crate::http::scope::select_keys_in_scope;
-use crate::read::{Preamble, ScopedReader, WatchFeed};
+use crate::read::{KeySelection, Preamble, ScopedReader, WatchFeed};
 use crate::runtime::events::WatchFrom;
 use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
 use axum::extract::{Request, State};
+use axum::http::StatusCode;
 use axum::response::Response;
 use axum::response::sse::Event;
 use futures_util::stream::{self, BoxStream, StreamExt};
@@ -30,6 +31,9 @@ use std::future::ready;
 use std::task::Poll;
 use tokio_tungstenite::tungstenite::Message;
 use utoipa::IntoParams;
+
+/// Maximum number of prefixes in the header `Rumormill-Only`.
+const PARTS_MAX: usize = 4_096;
 
 pub(super) fn routes() -> Routes {
     Routes::new().api_route(
@@ -73,6 +77,7 @@ struct WatchQuery {
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
+    ("Rumormill-Only" = Option<String>, Header, description = "Narrows the watch to the keys that also start with one of these prefixes: at most 4,096, percent-encoded and separated by commas"),
 ), responses(
     (status = 101, description = "The same events over a WebSocket"),
     (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
@@ -86,7 +91,10 @@ async fn watch(
     request: Request,
 ) -> Result<Response, Failure> {
     let mut heartbeats = heartbeats(heartbeat_ms.as_deref())?;
-    let selection = select_keys_in_scope(&reader, &prefix)?;
+    let mut selection = select_keys_in_scope(&reader, &prefix)?;
+    if let Some(parts) = requested_parts(request.headers()) {
+        selection = narrow(selection, &parts)?;
+    }
     let header = request.headers().get("last-event-id");
     let header = header.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(WatchFrom::Now, WatchFrom::After);
@@ -113,6 +121,14 @@ async fn watch(
         declare_limit(&included, response.headers_mut());
     }
     Ok(response)
+}
+
+fn narrow(selection: KeySelection, parts: &[String]) -> Result<KeySelection, Failure> {
+    if !(1..=PARTS_MAX).contains(&parts.len()) {
+        let detail = format!("Rumormill-Only must list 1 to {PARTS_MAX} prefixes; omit it to watch all keys");
+        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
+    }
+    Ok(selection.narrowed(parts))
 }
 
 /// Ends `events` when `included` is no longer the part of `allowed` that the node stores.

@@ -44,7 +44,7 @@ pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
             tokio::select! {
                 biased;
                 () = resubscribe.notified() => {}
-                failure = subscription::watch_keys(&args.prefix, &args.target, on_update) => break failure,
+                failure = subscription::watch_keys(&args.prefix, &[], &args.target, on_update) => break failure,
             }
         };
         watcher.borrow_mut().fatal_error = Some(failure);

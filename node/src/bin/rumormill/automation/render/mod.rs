@@ -5,6 +5,7 @@
 
 mod engine;
 mod filters;
+mod guesses;
 mod lint;
 mod methods;
 mod missing;
@@ -16,6 +17,7 @@ pub(crate) mod process;
 mod queries;
 mod renderer;
 mod reporter;
+mod watch_plan;
 pub(super) mod pins;
 pub(super) mod sources;
 pub(crate) mod template;

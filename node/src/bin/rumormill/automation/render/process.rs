@@ -169,8 +169,8 @@ fn parent_reader() -> Reader {
 
 fn send(value: &impl Serialize, pipe: &mut impl Write) -> io::Result<()> {
     let json = serde_json::to_vec(value)?;
-    pipe.write_all(&json.len().to_ne_bytes())?;
-    pipe.write_all(&json)?;
+    // Two writes would wake the other process twice.
+    pipe.write_all(&[&json.len().to_ne_bytes()[..], &json].concat())?;
     pipe.flush()
 }
 

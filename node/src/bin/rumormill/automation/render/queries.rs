@@ -1,5 +1,6 @@
 //! The data that template functions request, in a form that can pass between processes.
 
+use super::guesses::{DEFAULT_GUESS, Guess};
 use super::sources::TemplateData;
 use rumormill_api::exact::EntryView;
 use rumormill_api::{Catalog, InstanceView, MemberView};
@@ -10,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 use std::sync::Arc;
+
+/// Maximum number of entries in a guessed listing, which a pass can repeat many times.
+const GUESSED_ENTRIES_MAX: usize = 64;
 
 /// Responds to the reads of a template.
 pub(super) type Reader = Arc<dyn Fn(Read) -> Arc<Response> + Send + Sync>;
@@ -56,6 +60,28 @@ impl Query {
             Self::Service(_) | Self::Services | Self::Members | Self::Owners { .. } => {
                 data.require_whole_cluster()
             }
+        }
+    }
+
+    /// Returns a substitute for the response, if its keys are not loaded yet.
+    pub(super) fn guess(&self, data: &mut TemplateData) -> Option<Response> {
+        let (Self::Key(name) | Self::Keys(name)) = self else { return None };
+        match (self, data.guess_unless_loaded(name)?) {
+            (Self::Key(_), Guess::Like(similar)) => Some(list_entries(data.loaded_entry(&similar))),
+            (Self::Key(_), Guess::Default) => {
+                let value = RawValue::from_string(DEFAULT_GUESS.to_owned()).expect("valid JSON");
+                Some(Response::Entries(vec![Entry { key: name.clone(), value }]))
+            }
+            (_, Guess::Like(similar)) => {
+                let renamed = |entry: &EntryView| Entry {
+                    key: format!("{name}{}", &entry.key[similar.len()..]),
+                    value: entry.value.0.clone(),
+                };
+                Some(Response::Entries(
+                    data.loaded_entries(&similar).take(GUESSED_ENTRIES_MAX).map(renamed).collect(),
+                ))
+            }
+            (_, Guess::Default) => None,
         }
     }
 

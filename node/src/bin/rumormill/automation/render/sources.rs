@@ -3,27 +3,24 @@
 //! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
+use super::guesses::{Guess, Guesses};
 use super::hints::PARTIAL_DATA_COMMENT;
 use super::pause::{PauseSwitch, Paused};
 use super::pins::Pins;
+use super::watch_plan::{self, Watched};
 use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, ClusterView, KeyMirror};
 use anyhow::anyhow;
 use rumormill_agent::fleet::DataGaps;
-use rumormill_agent::keys::reserved::{is_reserved, is_within_watch};
+use rumormill_agent::keys::reserved::is_reserved;
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
-use rumormill_core::store::RESERVED_PREFIX;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
-
-/// Maximum number of key watches, each of which uses a connection. Above this limit, watches are merged by
-/// shortening their prefixes.
-const WATCHES_MAX: usize = 16;
 
 /// State that the watch tasks write and the template reads. It cannot change during a render, which either
 /// blocks the thread of the watches or [pauses](TemplateSources::pause_watches) them.
@@ -35,8 +32,10 @@ pub(crate) struct SharedTemplateData {
 
 #[derive(Default)]
 pub(super) struct TemplateData {
-    /// The loaded keys, indexed by watched prefix.
-    mirrors_by_prefix: BTreeMap<String, KeyMirror>,
+    /// The loaded keys of each watch.
+    mirrors: BTreeMap<Watched, KeyMirror>,
+    /// Whether a watch has failed after a guess, which may have led the template to keys that it must not read.
+    has_stopped_guessing: bool,
     /// The value of a rollout, which takes precedence over the mirrors.
     staged_entry: Option<EntryView>,
     /// The register values that take precedence over the mirrors.
@@ -54,6 +53,8 @@ struct TemplateReads {
     /// Whether the output needs the members and services of all nodes.
     needs_whole_cluster: bool,
     has_read_unloaded_data: bool,
+    guesses: Guesses,
+    has_guessed: bool,
 }
 
 impl SharedTemplateData {
@@ -103,13 +104,35 @@ impl TemplateData {
         entries
     }
 
+    /// Returns a guess for a key or a prefix that is not loaded.
+    pub(super) fn guess_unless_loaded(&mut self, name: &str) -> Option<Guess> {
+        if self.is_loaded(name) {
+            self.reads.guesses.on_loaded_read(name);
+            return None;
+        }
+        if self.has_stopped_guessing {
+            return None;
+        }
+        self.reads.has_guessed = true;
+        self.reads.guesses.guess(name)
+    }
+
+    /// Returns the node's entry for `key`, without recording a read.
+    pub(super) fn loaded_entry(&self, key: &str) -> Option<&EntryView> {
+        self.mirror_covering(key)?.entry(key)
+    }
+
+    /// Returns the node's entries under `prefix`, without recording a read.
+    pub(super) fn loaded_entries(&self, prefix: &str) -> impl Iterator<Item = &EntryView> {
+        self.mirror_covering(prefix).into_iter().flat_map(move |mirror| mirror.entries(prefix))
+    }
+
     fn is_loaded(&self, prefix: &str) -> bool {
         self.mirror_covering(prefix).is_some()
     }
 
     fn mirror_covering(&self, prefix: &str) -> Option<&KeyMirror> {
-        let (_, mirror) =
-            self.mirrors_by_prefix.iter().find(|(watched, _)| is_within_watch(prefix, watched))?;
+        let (_, mirror) = self.mirrors.iter().find(|(watched, _)| watched.covers(prefix))?;
         Some(mirror)
     }
 
@@ -177,7 +200,11 @@ pub(crate) struct TemplateSources {
     data: SharedTemplateData,
     watch_tasks: JoinSet<anyhow::Error>,
     pause_switch: PauseSwitch,
-    watches_by_prefix: BTreeMap<String, AbortHandle>,
+    watches: BTreeMap<Watched, AbortHandle>,
+    /// The keys and prefixes of the last complete render, and of all attempts since.
+    wanted: BTreeSet<String>,
+    /// Whether a guess has contributed to `wanted`.
+    has_guessed: bool,
     watches_cluster: bool,
     /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
     replaced_entry: Option<EntryView>,
@@ -190,7 +217,9 @@ impl TemplateSources {
             data: SharedTemplateData::default(),
             watch_tasks: JoinSet::new(),
             pause_switch: PauseSwitch::default(),
-            watches_by_prefix: BTreeMap::new(),
+            watches: BTreeMap::new(),
+            wanted: BTreeSet::new(),
+            has_guessed: false,
             watches_cluster: false,
             replaced_entry: None,
         }
@@ -210,7 +239,17 @@ impl TemplateSources {
                 self.stop_unused_watches(&rendered);
                 return Ok(rendered);
             }
+            self.loaded().await?;
+        }
+    }
+
+    /// Waits for the data to change, and for all watches to have their keys.
+    async fn loaded(&mut self) -> anyhow::Result<()> {
+        loop {
             self.changed().await?;
+            if self.data.lock().mirrors.len() == self.watches.len() {
+                return Ok(());
+            }
         }
     }
 
@@ -238,10 +277,10 @@ impl TemplateSources {
         if !reads.has_read_unloaded_data {
             return Some(self.check_access(output, reads));
         }
-        let TemplateReads { used_keys, has_read_cluster, .. } = reads;
-        let mut prefixes = &used_keys.keys | &used_keys.prefixes;
-        prefixes.extend(self.watches_by_prefix.keys().cloned());
-        self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
+        let TemplateReads { used_keys, has_read_cluster, has_guessed, .. } = reads;
+        self.has_guessed |= has_guessed;
+        self.wanted.extend(used_keys.keys.into_iter().chain(used_keys.prefixes));
+        self.set_watches(watch_plan::plan(self.watches.keys().cloned().collect(), &self.wanted));
         if has_read_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
             let target = self.target.clone();
             let data = self.data.clone();
@@ -288,9 +327,7 @@ impl TemplateSources {
     ) -> Vec<String> {
         let Some(staged) = self.data.lock().staged_entry.take() else { return Vec::new() };
         if self.replaced_entry.is_none() {
-            let data = self.data.lock();
-            self.replaced_entry =
-                data.mirror_covering(&staged.key).and_then(|mirror| mirror.entry(&staged.key)).cloned();
+            self.replaced_entry = self.data.lock().loaded_entry(&staged.key).cloned();
         }
         let mut outputs = Vec::new();
         for entry in [None, self.replaced_entry.clone()] {
@@ -307,12 +344,9 @@ impl TemplateSources {
     /// Returns the first of the used keys that could be rolled out, each with the timestamp of its stable value.
     pub(super) fn stable_stamps(&self, used_keys: &UsedKeys, count_max: usize) -> BTreeMap<String, u64> {
         let data = self.data.lock();
-        let named = used_keys.keys.iter().filter_map(|key| data.mirror_covering(key)?.entry(key));
-        let listed = used_keys
-            .prefixes
-            .iter()
-            .filter_map(|prefix| Some(data.mirror_covering(prefix)?.entries(prefix)));
-        let registers = named.chain(listed.flatten()).filter(|entry| {
+        let named = used_keys.keys.iter().filter_map(|key| data.loaded_entry(key));
+        let listed = used_keys.prefixes.iter().flat_map(|prefix| data.loaded_entries(prefix));
+        let registers = named.chain(listed).filter(|entry| {
             entry.kind == Kind::Register && entry.expires_us.is_none() && !is_reserved(&entry.key)
         });
         registers.filter_map(|entry| Some((entry.key.clone(), entry.stamp_us?))).take(count_max).collect()
@@ -320,7 +354,7 @@ impl TemplateSources {
 
     /// Discards the loaded keys, so that the next render sees every write that the node has applied by now.
     pub(super) fn discard_keys(&mut self) {
-        self.watch_prefixes(Vec::new());
+        self.set_watches(Vec::new());
     }
 
     /// Waits for the data to change. Returns an error if a watch has failed permanently.
@@ -330,6 +364,11 @@ impl TemplateSources {
                 () = self.data.changed.notified() => return Ok(()),
                 Some(ended) = self.watch_tasks.join_next() => match ended {
                     Err(error) if error.is_cancelled() => {}
+                    Ok(_) if self.has_guessed => {
+                        // If the template really reads the rejected keys, the watch fails again.
+                        self.restart_without_guesses();
+                        return Ok(());
+                    }
                     ended => return Err(ended?),
                 },
             }
@@ -342,11 +381,23 @@ impl TemplateSources {
         if self.data.lock().staged_entry.is_some() {
             return;
         }
-        let reads = &rendered.used_keys.keys | &rendered.used_keys.prefixes;
-        let watched = self.watches_by_prefix.keys().cloned();
-        self.watch_prefixes(
-            watched.filter(|prefix| reads.iter().any(|read| is_within_watch(read, prefix))).collect(),
-        );
+        self.wanted = &rendered.used_keys.keys | &rendered.used_keys.prefixes;
+        self.has_guessed = false;
+        let is_used = |watched: &&Watched| self.wanted.iter().any(|prefix| watched.covers(prefix));
+        self.set_watches(self.watches.keys().filter(is_used).cloned().collect());
+    }
+
+    fn restart_without_guesses(&mut self) {
+        // Dropping the tasks also drops the errors of those that have failed already.
+        self.watch_tasks = JoinSet::new();
+        self.watches.clear();
+        self.watches_cluster = false;
+        self.wanted.clear();
+        self.has_guessed = false;
+        let mut data = self.data.lock();
+        data.mirrors.clear();
+        data.cluster = None;
+        data.has_stopped_guessing = true;
     }
 
     /// Fails a render that has read a forbidden key, or a partial listing that its template does not allow.
@@ -365,59 +416,26 @@ impl TemplateSources {
         Rendered { output, used_keys: reads.used_keys, gaps }
     }
 
-    /// Starts and stops watches so that exactly `prefixes` are watched.
-    fn watch_prefixes(&mut self, prefixes: Vec<String>) {
-        for (prefix, watch) in self.watches_by_prefix.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
-            watch.abort();
-            self.data.lock().mirrors_by_prefix.remove(&prefix);
+    /// Starts and stops watches so that exactly these run.
+    fn set_watches(&mut self, watches: Vec<Watched>) {
+        for (watched, task) in self.watches.extract_if(.., |watched, _| !watches.contains(watched)) {
+            task.abort();
+            self.data.lock().mirrors.remove(&watched);
         }
-        for prefix in prefixes {
+        for watched in watches {
             let target = self.target.clone();
             let data = self.data.clone();
-            self.watches_by_prefix.entry(prefix.clone()).or_insert_with(|| {
+            self.watches.entry(watched.clone()).or_insert_with(|| {
                 let watch = async move {
                     let store = |update| {
                         data.modify_and_notify(|data| {
-                            data.mirrors_by_prefix.entry(prefix.clone()).or_default().apply(update)
+                            data.mirrors.entry(watched.clone()).or_default().apply(update)
                         })
                     };
-                    subscription::watch_keys(&prefix, &target, store).await
+                    subscription::watch_keys(watched.common_prefix(), watched.parts(), &target, store).await
                 };
                 self.watch_tasks.spawn(self.pause_switch.control(watch))
             });
         }
-    }
-}
-
-/// Returns at most `count_max` prefixes such that every string in `wanted` starts with one of them. The strings
-/// are truncated to the greatest common length limit that achieves this. Reserved keys need one more, because no
-/// other watch reports them.
-fn covering_prefixes(wanted: &BTreeSet<String>, count_max: usize) -> Vec<String> {
-    let (reserved, wanted): (Vec<&String>, Vec<&String>) = wanted.iter().partition(|text| is_reserved(text));
-    let longest = wanted.iter().map(|text| text.len()).max().unwrap_or(0);
-    let mut covers = (0..=longest).rev().map(|length| {
-        let mut cover: Vec<&str> =
-            wanted.iter().map(|prefix| &prefix[..prefix.floor_char_boundary(length)]).collect();
-        cover.sort_unstable();
-        cover.dedup_by(|later, kept| later.starts_with(*kept));
-        cover
-    });
-    let mut cover = covers.find(|cover| cover.len() <= count_max).expect("the empty prefix covers every key");
-    if !reserved.is_empty() {
-        cover.push(RESERVED_PREFIX);
-    }
-    cover.into_iter().map(str::to_owned).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn prefixes_are_shortened_only_above_the_limit() {
-        let wanted = ["app/ä", "app/ö", "db/", "db/port"].map(str::to_owned).into();
-        assert_eq!(covering_prefixes(&wanted, 3), ["app/ä", "app/ö", "db/"]);
-        assert_eq!(covering_prefixes(&wanted, 2), ["app/", "db/"]);
-        assert_eq!(covering_prefixes(&wanted, 1), [""]);
     }
 }

@@ -130,7 +130,7 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
         {
             warn!("{message}");
         }
-        Arc::new(response)
+        Arc::new(query.guess(&mut data.lock()).unwrap_or(response))
     })
 }
 
