@@ -1,7 +1,7 @@
 //! The writes of a rollback, and the planning of the rollback of one key.
 
 use super::error::HistoryError;
-use super::list::VersionList;
+use super::list::{RECENT_MAX, VersionList};
 use super::state::HistoryState;
 use super::timeline::KeyTimeline;
 use super::version::{PriorRead, Version, VersionKind, format_id};
@@ -12,7 +12,7 @@ use rumormill_core::hash::{chain, part};
 use rumormill_core::store::{Key, Kind, Value};
 use rumormill_core::{Instant, Store};
 use rumormill_rollout::LatestChange;
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 /// One write of a rollback.
 #[derive(Debug, Clone)]
@@ -73,20 +73,21 @@ impl RollbackPlan {
         version: Option<&str>,
     ) -> Result<Self, HistoryError> {
         require_register(key, store)?;
-        let timeline = KeyTimeline::new(state, store, key, |_| true);
-        let target = match version {
-            Some(id) => {
-                timeline.newest_first().find(|version| version.is_listed() && format_id(version.id) == id)
+        for count in [RECENT_MAX, usize::MAX] {
+            let timeline = KeyTimeline::latest(state, store, key, count);
+            let target = match version {
+                Some(id) => {
+                    timeline.newest_first().find(|version| version.is_listed() && format_id(version.id) == id)
+                }
+                None => previous_different_version(&timeline, count, state, store, key)?,
+            };
+            if let Some(target) = target {
+                let mut plan = Self::default();
+                plan.add_restore_step(store, key, target.value.as_ref(), Some(target.id));
+                return Ok(plan);
             }
-            None => previous_different_version(&timeline, state, store, key)?,
-        };
-        let target = target.ok_or_else(|| HistoryError::NoSuchVersion {
-            key: key.to_string(),
-            version: version.map(str::to_owned),
-        })?;
-        let mut plan = Self::default();
-        plan.add_restore_step(store, key, target.value.as_ref(), Some(target.id));
-        Ok(plan)
+        }
+        Err(HistoryError::NoSuchVersion { key: key.to_string(), version: version.map(str::to_owned) })
     }
 
     /// Adds the write that restores the version with this value and ID, unless the key already has the value. A
@@ -177,13 +178,14 @@ pub(crate) fn require_register(key: &Key, store: &Store) -> Result<(), HistoryEr
 /// Returns the latest version that differs from the current one. It may have lost a conflict against that one.
 fn previous_different_version<'a>(
     timeline: &'a KeyTimeline,
+    count_max: usize,
     state: &HistoryState,
     store: &Store,
     key: &Key,
 ) -> Result<Option<&'a Version>, HistoryError> {
     let (live, winner) = store.register_writes(key);
     let has_ttl = live.iter().any(|write| write.expires && Some(write.id) == winner);
-    let mut versions = timeline.newest_first().peekable();
+    let mut versions = timeline.newest_first().take(count_max).peekable();
     // Only the first of consecutive values with a TTL has a version.
     let current = versions.next_if(|version| {
         Some(version.id) == timeline.current_version_id || (has_ttl && version.kind == VersionKind::Ttl)
@@ -218,12 +220,21 @@ fn previous_different_version<'a>(
 
 /// Returns the latest result of reads that differs from `value`, if the list has recorded one.
 fn earlier_different_read(list: &VersionList, value: Option<&Value>) -> Option<PriorRead> {
-    let equal = list.versions().iter().filter(|version| value.is_some() && version.has_value(value));
-    let equal_ids: HashSet<u64> = equal.map(|version| version.id).collect();
+    // The versions are compared only as far back as the search needs them.
+    let mut uncompared = list.versions().iter().rev();
+    let mut is_equal_by_id = HashMap::new();
+    let mut is_equal = |id: u64| {
+        while !is_equal_by_id.contains_key(&id)
+            && let Some(version) = uncompared.next()
+        {
+            *is_equal_by_id.entry(version.id).or_default() |= value.is_some() && version.has_value(value);
+        }
+        is_equal_by_id.get(&id) == Some(&true)
+    };
     let mut undos = list.versions().iter().filter_map(|version| Some(version.arrival?.prior_read));
     undos.rfind(|undo| match undo {
         PriorRead::Unchanged => false,
         PriorRead::Absent => value.is_some(),
-        PriorRead::Value(id) => !equal_ids.contains(id),
+        PriorRead::Value(id) => !is_equal(*id),
     })
 }

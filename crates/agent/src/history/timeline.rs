@@ -27,9 +27,38 @@ impl KeyTimeline {
         key: &Key,
         is_wanted: impl Fn(&Version) -> bool,
     ) -> Self {
+        Self::from_position(state, store, key, 0, is_wanted)
+    }
+
+    /// Returns a timeline with at least the latest `count` listed versions. Its cost does not depend on the earlier ones.
+    pub(super) fn latest(state: &HistoryState, store: &Store, key: &Key, count: usize) -> Self {
+        // A version that has changed reads is placed after all that were recorded before it.
+        let mut ids = HashSet::new();
+        let start = state.table.get(key.as_str()).and_then(|list| {
+            list.versions().iter().rposition(|version| {
+                let counts = version.is_listed() && !version.is_live() && has_changed_reads(version);
+                counts && ids.insert(version.id) && ids.len() > count
+            })
+        });
+        Self::from_position(state, store, key, start.unwrap_or(0), |_| true)
+    }
+
+    /// Ignores the versions before the position `start` in the key's list, unless the store has their writes.
+    fn from_position(
+        state: &HistoryState,
+        store: &Store,
+        key: &Key,
+        start: usize,
+        is_wanted: impl Fn(&Version) -> bool,
+    ) -> Self {
         let (live, winner) = store.register_writes(key);
-        let recorded = state.table.get(key.as_str()).into_iter().flat_map(|list| list.versions());
-        let recorded = recorded.filter(|version| version.kind != VersionKind::Marker);
+        let list = state.table.get(key.as_str());
+        let later = list.into_iter().flat_map(|list| list.versions().range(start..));
+        let earlier = live
+            .iter()
+            .filter(|write| start > 0 && !later.clone().rev().any(|version| version.id == write.id));
+        let earlier: Vec<&Version> = earlier.filter_map(|write| list?.find(write.id)).collect();
+        let recorded = earlier.into_iter().chain(later).filter(|version| version.kind != VersionKind::Marker);
         // A write arrives twice if a crash has removed it from the store.
         let mut ids = HashSet::new();
         let mut versions: Vec<Version> = Vec::new();
@@ -77,14 +106,16 @@ impl KeyTimeline {
     }
 }
 
+fn has_changed_reads(version: &Version) -> bool {
+    version.arrival.is_some_and(|arrival| arrival.prior_read != PriorRead::Unchanged)
+}
+
 /// Returns a later timestamp for each version that changed reads after a version from a clock that was ahead.
 fn skew_corrected_stamps_by_id<'a>(recorded: impl Iterator<Item = &'a Version>) -> HashMap<u64, u64> {
     let mut raised = HashMap::new();
     let mut latest_us = 0;
     for version in recorded {
-        let has_changed_reads =
-            version.arrival.is_some_and(|arrival| arrival.prior_read != PriorRead::Unchanged);
-        if has_changed_reads && version.written_at_us < latest_us {
+        if has_changed_reads(version) && version.written_at_us < latest_us {
             raised.insert(version.id, latest_us);
         }
         latest_us = latest_us.max(version.written_at_us);
@@ -94,7 +125,7 @@ fn skew_corrected_stamps_by_id<'a>(recorded: impl Iterator<Item = &'a Version>) 
 
 /// Returns up to `limit` versions of `key`, starting with the current one.
 pub(crate) fn key_versions(state: &HistoryState, store: &Store, key: &Key, limit: usize) -> Vec<VersionView> {
-    let timeline = KeyTimeline::new(state, store, key, |_| true);
+    let timeline = KeyTimeline::latest(state, store, key, limit);
     let versions = timeline.newest_first().filter(|version| version.is_listed()).take(limit);
     versions.map(|version| timeline.view(state, key, version)).collect()
 }

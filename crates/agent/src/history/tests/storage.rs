@@ -2,8 +2,9 @@
 
 use super::format_1::format_1;
 use super::replica::{Replica, now, store, wait};
-use super::{DEFAULT, Directory, SMALL};
+use super::{DEFAULT, Directory, SMALL, key};
 use crate::history::state::HistorySettings;
+use crate::history::timeline::KeyTimeline;
 use crate::history::{FILE, HistoryError, load};
 
 #[test]
@@ -178,4 +179,18 @@ fn full_file_of_format_1_opens_with_all_versions() {
     directory.insert(FILE, format_1(&a.history, &a.store));
     let upgraded = Replica::open(a.store.clone(), Some(&directory), SMALL);
     assert_eq!(upgraded.versions("k"), a.versions("k"));
+}
+
+#[test]
+fn latest_versions_of_a_long_history_are_read_without_the_others() {
+    let mut a = Replica::new("a");
+    for number in 0..2_000 {
+        a.set("busy", &number.min(1_900).to_string());
+    }
+    assert_eq!(a.previous("busy").expect("an earlier value"), "\"1899\"");
+    let state = a.history.lock();
+    let latest = KeyTimeline::latest(&state, &a.store, &key("busy"), 50);
+    let all = KeyTimeline::new(&state, &a.store, &key("busy"), |_| true);
+    assert!(latest.newest_first().count() < 60);
+    assert!(latest.newest_first().take(50).eq(all.newest_first().take(50)));
 }
