@@ -19,6 +19,8 @@ const HOST: &str = "127.0.0.1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum System {
+    /// Rumormill without options, so that a write waits for the disk.
+    Default,
     /// Rumormill with `?durable=false`.
     Plain,
     /// Like `Plain`, with `--history-bytes-max 0`.
@@ -41,10 +43,11 @@ impl System {
             anyhow::Ok(word.unwrap_or_default().trim_start_matches('v').to_owned())
         };
         Ok(match self {
-            Self::Plain => "Rumormill".to_owned(),
+            Self::Default => "Rumormill".to_owned(),
+            Self::Plain => "Rumormill, `durable=false`".to_owned(),
             Self::WithoutHistory => "Rumormill without history".to_owned(),
-            Self::Acknowledged => "Rumormill, `acks=1`".to_owned(),
-            Self::Durable => "Rumormill, `durable=true&acks=1`".to_owned(),
+            Self::Acknowledged => "Rumormill, `durable=false&acks=1`".to_owned(),
+            Self::Durable => "Rumormill, `acks=1`".to_owned(),
             Self::Nats => format!("NATS KV {}", version("--version")?),
             Self::Etcd => format!("etcd {}", version("--version")?),
             Self::Consul => format!("Consul {}", version("version")?),
@@ -100,7 +103,10 @@ impl Cluster {
             settings: BTreeMap::new(),
             nodes: Default::default(),
         };
-        if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable) {
+        if matches!(
+            system,
+            System::Default | System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable
+        ) {
             stdout_of(cluster.command().arg("keygen"))?;
             let token = stdout_of(cluster.command().args(["token", "--role", "write"]))?;
             cluster.authorization = Some(format!("Bearer {}", token.trim()));
@@ -171,7 +177,11 @@ impl Cluster {
         let mut command = self.command();
         command.envs(self.settings.clone());
         match self.system {
-            System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable => {
+            System::Default
+            | System::Plain
+            | System::WithoutHistory
+            | System::Acknowledged
+            | System::Durable => {
                 command.args(["run", "--name", &name, "--listen", &format!("{HOST}:{}", ports.client)]);
                 if self.system == System::WithoutHistory {
                     command.args(["--history-bytes-max", "0"]);
@@ -241,6 +251,7 @@ impl Cluster {
         let value = new_value();
         let query = match self.system {
             System::Consul => return self.request("PUT", &format!("/v1/kv/{key}"), value),
+            System::Default => "",
             System::Acknowledged => "?durable=false&acks=1",
             System::Durable => "?durable=true&acks=1",
             _ => "?durable=false",
@@ -303,7 +314,11 @@ impl Cluster {
         let ports = self.ports[node];
         let fetch = async |request| Connection::open(ports.client).await?.json(request).await;
         Ok(match self.system {
-            System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable => true,
+            System::Default
+            | System::Plain
+            | System::WithoutHistory
+            | System::Acknowledged
+            | System::Durable => true,
             System::Nats => NatsClient::open(ports.client).await?.leader().await? == format!("n{node}"),
             System::Etcd => {
                 let status = fetch(self.request("POST", "/v3/maintenance/status", "{}".to_owned())).await?;

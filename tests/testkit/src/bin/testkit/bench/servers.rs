@@ -31,7 +31,7 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
     let rounds = if quick { 1 } else { 5 };
     let span = Duration::from_millis(if quick { 500 } else { 3_000 });
     let mut systems = Vec::new();
-    for system in [System::Plain, System::Acknowledged, System::Durable] {
+    for system in [System::Default, System::Durable, System::Plain, System::Acknowledged] {
         systems.push((system, program.to_owned()));
     }
     for (system, name) in [(System::Nats, "nats-server"), (System::Etcd, "etcd"), (System::Consul, "consul")]
