@@ -1,5 +1,6 @@
 //! The requests with which `rumormill restore` announces itself, and writes what ordinary writes cannot.
 
+use crate::Problem;
 use crate::json::Json;
 use rumormill_core::Kind;
 use serde::{Deserialize, Serialize};
@@ -38,4 +39,56 @@ impl AppendBody {
     pub fn new(kind: Kind, values: Vec<Json>, offset: usize) -> Self {
         Self { kind, values, offset }
     }
+}
+
+/// Maximum number of registers in a [`RegisterBatch`].
+pub const BATCH_REGISTERS_MAX: usize = 500;
+
+/// Request body of `PUT restores`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RegisterBatch {
+    /// At most 500 writes.
+    pub registers: Vec<RestoredRegister>,
+}
+
+/// A conditional write of a register.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestoredRegister {
+    /// Key of the register.
+    pub key: String,
+    /// The new value, whose fields keep their order.
+    #[cfg_attr(feature = "openapi", schema(value_type = Value))]
+    pub value: Json,
+    /// TTL in milliseconds. Without it the value does not expire.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<u64>,
+    /// True if `value` lists raw bytes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub binary: bool,
+    /// The version that the key must have. Without it, the key must not exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+}
+
+impl RestoredRegister {
+    /// Creates the write of a new key without a TTL.
+    pub fn new(key: String, value: Json) -> Self {
+        Self { key, value, ttl_ms: None, binary: false, version: None }
+    }
+}
+
+/// The response of `PUT restores`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct BatchResults {
+    /// For each write, null if it has succeeded, or else the error that `PUT keys/{key}` would return.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Value>))]
+    pub errors: Vec<Option<Box<Problem>>>,
 }

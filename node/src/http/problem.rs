@@ -41,6 +41,10 @@ impl Failure {
         self.0.detail
     }
 
+    pub(super) fn into_problem(self) -> Box<Problem> {
+        self.0
+    }
+
     /// Sets the stable identifier that distinguishes problems of the same type.
     pub(super) fn with_reason(mut self, reason: Option<&'static str>) -> Self {
         self.0.reason = reason.map(Into::into);

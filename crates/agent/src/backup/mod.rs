@@ -11,6 +11,7 @@ mod writer;
 mod parser;
 mod plan;
 mod leaves;
+mod batch;
 mod restore;
 
 pub use line::{BackupLine, StoredEntry, array_elements};

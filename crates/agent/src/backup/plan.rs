@@ -15,7 +15,7 @@ use serde_json::value::to_raw_value;
 use std::collections::BTreeSet;
 
 /// Maximum size of the values in one step. It is a quarter of the limit on a request body, and more than one value.
-const BATCH_BYTES_MAX: usize = 128 << 10;
+pub(super) const BATCH_BYTES_MAX: usize = 128 << 10;
 
 /// The largest expected difference between the clocks of a client and a node. One day covers any time zone.
 const CLOCK_ERROR_MS_MAX: u64 = 24 * 3_600 * 1_000;

@@ -1,5 +1,6 @@
 //! The order of a restore: first whatever withdraws access, then the keys, and last whatever needs all keys to be there.
 
+use super::batch::{restore_batch, split_keys};
 use super::leaves::split_into_batches;
 use super::line::StoredEntry;
 use super::parser::{Backup, BackupKey};
@@ -7,10 +8,14 @@ use super::plan::{KeyRefusal, RestoreOutcome, RestoreStep, has_expired, plan_key
 use crate::keys::fleet::chunks::ChunkHash;
 use futures_util::{StreamExt, stream};
 use rumormill_api::leaves::LeafRecord;
+use rumormill_api::restores::RestoredRegister;
 use std::collections::BTreeSet;
 
 /// Number of attempts to restore a key that another client keeps changing.
 const ATTEMPTS_MAX: usize = 5;
+
+/// Number of batches in progress. With two, the client prepares one while the node saves the other.
+const CONCURRENT_BATCHES: usize = 2;
 
 #[derive(Debug, Clone, Copy)]
 pub struct RestoreOptions {
@@ -59,6 +64,19 @@ pub trait RestoreTarget {
     async fn provide_chunks(&self, key: &str, manifest: ChunkHash) -> Result<(), Self::Error>;
 
     async fn apply(&self, key: &str, step: RestoreStep) -> Result<(), Self::Error>;
+
+    /// Returns `true` if the target has listed all keys, so that a batch needs no reads.
+    fn has_listing(&self) -> bool {
+        false
+    }
+
+    /// Writes several registers, and returns the result of each. Returns `None` if the node accepts only single writes.
+    async fn apply_batch(
+        &self,
+        _registers: Vec<RestoredRegister>,
+    ) -> Result<Option<Vec<Result<(), Self::Error>>>, Self::Error> {
+        Ok(None)
+    }
 
     /// Reports that a key has been restored, or why it was refused.
     fn on_key_finished(&self, key: &str, refusal: Option<Self::Error>);
@@ -188,23 +206,47 @@ async fn restore_keys<T: RestoreTarget>(
     options: RestoreOptions,
     report: &mut RestoreReport,
 ) -> Result<(), Interrupted<T::Error>> {
+    let mut single_keys = Vec::new();
+    if target.has_listing() && !options.is_dry_run {
+        let batches = stream::iter(split_keys(keys)).map(|batch| restore_batch(target, batch, options));
+        let mut results = batches.buffer_unordered(CONCURRENT_BATCHES).flat_map(stream::iter);
+        while let Some((key, result)) = results.next().await {
+            match result {
+                Some(result) => finish_key(target, key, result, report)?,
+                None => single_keys.push(key),
+            }
+        }
+    } else {
+        single_keys.extend(keys);
+    }
     let restores =
-        stream::iter(keys).map(|key| async move { (key.name(), restore_key(target, key, options).await) });
+        stream::iter(single_keys).map(|key| async move { (key, restore_key(target, key, options).await) });
     let mut results = restores.buffer_unordered(T::CONCURRENCY);
     while let Some((key, result)) = results.next().await {
-        match result {
-            Ok(outcome) => {
-                report.record(key.to_owned(), outcome);
-                target.on_key_finished(key, None);
-            }
-            Err(cause) if T::effect_of(&cause) == ErrorEffect::EndsRestore => {
-                let changed_count = report.written.len() + report.replaced.len();
-                return Err(Interrupted::AtKey { key: key.to_owned(), changed_count, cause });
-            }
-            Err(refusal) => {
-                report.refused.insert(key.to_owned());
-                target.on_key_finished(key, Some(refusal));
-            }
+        finish_key(target, key, result, report)?;
+    }
+    Ok(())
+}
+
+fn finish_key<T: RestoreTarget>(
+    target: &T,
+    key: &BackupKey,
+    result: Result<RestoreOutcome, T::Error>,
+    report: &mut RestoreReport,
+) -> Result<(), Interrupted<T::Error>> {
+    let key = key.name();
+    match result {
+        Ok(outcome) => {
+            report.record(key.to_owned(), outcome);
+            target.on_key_finished(key, None);
+        }
+        Err(cause) if T::effect_of(&cause) == ErrorEffect::EndsRestore => {
+            let changed_count = report.written.len() + report.replaced.len();
+            return Err(Interrupted::AtKey { key: key.to_owned(), changed_count, cause });
+        }
+        Err(refusal) => {
+            report.refused.insert(key.to_owned());
+            target.on_key_finished(key, Some(refusal));
         }
     }
     Ok(())

@@ -19,12 +19,15 @@ use axum::extract::{FromRequestParts, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
+use futures_util::future::join_all;
 use rumormill_agent::keys::convert::Entry;
 use rumormill_agent::keys::write::{
     ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
 };
 use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
-use rumormill_api::restores::AS_WRITTEN_HEADER;
+use rumormill_api::restores::{
+    AS_WRITTEN_HEADER, BATCH_REGISTERS_MAX, BatchResults, RegisterBatch, RestoredRegister,
+};
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryView, KeyList, Role, SeenView, SetBody, SetChange, SetChanged,
     SetKind, SetView, exact,
@@ -60,6 +63,10 @@ pub(in crate::http) fn routes() -> Routes {
         .api_route(
             endpoint!(change_set),
             RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Revocations),
+        )
+        .api_route(
+            endpoint!(restore_registers),
+            RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Ready),
         )
         .api_route(
             endpoint!(seen),
@@ -201,20 +208,28 @@ async fn set_key(
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
     AsWritten(is_as_written): AsWritten,
-    problem::Body(SetBody { value, ttl_ms, kind, binary, .. }): problem::Body<exact::SetBody>,
+    problem::Body(body): problem::Body<exact::SetBody>,
 ) -> Result<Response, Failure> {
-    let invalid =
-        |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
+    let change = parse_write(body, is_as_written)?;
+    let written = write_and_wait(&node, &key, change, wanted.into(), query).await?;
+    let entry = written.entry.expect("the entry exists after the write");
+    Ok(response_with_acks(written.acks, entry_response(&entry)))
+}
+
+fn parse_write(
+    SetBody { value, ttl_ms, kind, binary, .. }: exact::SetBody,
+    is_as_written: bool,
+) -> Result<ValidatedChange, Failure> {
     let parse_value = if is_as_written { to_store_value_as_written } else { to_store_value };
     let change = match (kind, ttl_ms) {
         (SetKind::Register, ttl) if binary => {
-            let bytes = parse_byte_list(&value).map_err(invalid)?;
+            let bytes = parse_byte_list(&value).map_err(invalid_body)?;
             ValidatedChange::set(
                 Value::bytes(&bytes).map_err(ChangeError::from)?,
                 ttl.map(Duration::from_millis),
             )?
         }
-        _ if binary => return Err(invalid("only registers support binary values; omit binary or kind")),
+        _ if binary => return Err(invalid_body("only registers support binary values; omit binary or kind")),
         (SetKind::Register, ttl) => {
             ValidatedChange::set(parse_value(&value)?, ttl.map(Duration::from_millis))?
         }
@@ -223,15 +238,49 @@ async fn set_key(
             ValidatedChange::PutAll(values.iter().map(parse_value).collect::<Result<_, _>>()?)
         }
         (SetKind::Conflict, None) => {
-            return Err(invalid("the kind 'conflict' requires a list of at least one value"));
+            return Err(invalid_body("the kind 'conflict' requires a list of at least one value"));
         }
         (SetKind::MultiValue | SetKind::Conflict, Some(_)) => {
-            return Err(invalid("only registers support a TTL; omit ttl_ms or kind"));
+            return Err(invalid_body("only registers support a TTL; omit ttl_ms or kind"));
         }
     };
-    let written = write_and_wait(&node, &key, change, wanted.into(), query).await?;
-    let entry = written.entry.expect("the entry exists after the write");
-    Ok(response_with_acks(written.acks, entry_response(&entry)))
+    Ok(change)
+}
+
+fn invalid_body(detail: impl Into<String>) -> Failure {
+    problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail)
+}
+
+/// Restores many registers with one request.
+///
+/// The writes are independent of each other, and share their wait for the disk.
+#[utoipa::path(put, path = "/restores", tag = "store", request_body = RegisterBatch, responses(
+    (status = 200, description = "The result of each write", body = BatchResults),
+))]
+async fn restore_registers(
+    AttributedHandle(node): AttributedHandle,
+    problem::Body(RegisterBatch { registers, .. }): problem::Body<RegisterBatch>,
+) -> Result<Json<BatchResults>, Failure> {
+    if registers.len() > BATCH_REGISTERS_MAX {
+        return Err(invalid_body(format!(
+            "a request can have at most {BATCH_REGISTERS_MAX} registers; split it"
+        )));
+    }
+    let writes = registers.into_iter().map(|register| restore_register(&node, register));
+    let mut results = BatchResults::default();
+    results.errors =
+        join_all(writes).await.into_iter().map(|result| result.err().map(Failure::into_problem)).collect();
+    Ok(Json(results))
+}
+
+async fn restore_register(node: &NodeHandle, register: RestoredRegister) -> Result<(), Failure> {
+    let mut body = SetBody::new(register.value);
+    body.ttl_ms = register.ttl_ms;
+    body.binary = register.binary;
+    let condition = register.version.map_or(Condition::Absent, |version| Condition::OneOf(vec![version]));
+    let query = WriteQuery { durable: None, acks: None };
+    write_and_wait(node, &register.key, parse_write(body, true)?, condition, query).await?;
+    Ok(())
 }
 
 /// Deletes a key of any kind.

@@ -30,6 +30,55 @@ fn template_reads_cluster_state_and_errors_quote_the_line() {
 }
 
 #[test]
+fn requests_of_a_template_do_not_grow_with_its_keys() {
+    let fixture = Fixture::new("render-many", "");
+    let hosts =
+        (0..600).map(|n| format!(r#"{{"key":"hosts/{n:03}/web","kind":"register","value":{{"port":{n}}}}}"#));
+    fixture.write("backup", &hosts.collect::<Vec<_>>().join("\n"));
+    fixture.run("rumormill restore backup --import");
+    assert!(request_count(&fixture, "PUT") <= 2, "a restore writes in batches");
+
+    let expected: String = (0..600).map(|n| format!("{},", n + 1)).collect();
+    for read in ["key('hosts/%03d/web' | format(n))", "keys('hosts/%03d/' | format(n)).web"] {
+        fixture.write("t", &format!("{{% for n in range(600) %}}{{{{ {read}.port + 1 }}}},{{% endfor %}}"));
+        let before = request_count(&fixture, "GET");
+        assert_eq!(fixture.run("rumormill render t -"), expected);
+        let requests = request_count(&fixture, "GET") - before;
+        assert!(requests < 40, "{read}: {requests} requests");
+    }
+}
+
+fn request_count(fixture: &Fixture, method: &str) -> u64 {
+    let metrics = fixture.run(&format!(
+        r#"curl -s -H "authorization: Bearer $(rumormill token --role read)" {}/metrics"#,
+        fixture.node.url
+    ));
+    let series = format!(r#"rumormill_http_request_seconds_count{{code="200",method="{method}"}} "#);
+    let count = metrics.lines().find_map(|line| line.strip_prefix(&series));
+    count.expect("the node has served such requests").parse().expect("a number")
+}
+
+#[test]
+fn template_may_name_a_forbidden_key_in_a_branch_that_it_does_not_take() {
+    let fixture = Fixture::new("render-guess", "");
+    fixture.run("rumormill set app/debug false --value-json");
+    fixture.write("t", "{% if key('app/debug') %}{{ key('secret') }}{% else %}quiet{% endif %}");
+    assert_eq!(fixture.run("rumormill render t - --token $(rumormill token --prefix app/)"), "quiet");
+}
+
+#[test]
+fn file_follows_each_of_many_folders() {
+    let fixture = Fixture::new("render-folders", "");
+    fixture.write("t", "{% for n in range(40) %}{{ key(n ~ '/host') | default('') }}{% endfor %}");
+    let render = fixture.spawn("exec rumormill render t file");
+    for (folder, expected) in [(0, "0"), (39, "039"), (17, "01739")] {
+        fixture.run(&format!("rumormill set {folder}/host {folder}"));
+        fixture.holds("file", expected);
+    }
+    render.stop();
+}
+
+#[test]
 fn file_is_replaced_only_by_changed_and_valid_output() {
     let fixture = Fixture::new("render-check", "");
     fixture.write("t", "{{ key('a') | lower }}\n");

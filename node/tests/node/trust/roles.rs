@@ -81,6 +81,7 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("PUT", "/api/v1/inventory") => Role::Read,
         ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
         ("DELETE", "/api/v1/halts/secret" | "/api/v1/stalls/secret")
+        | ("PUT", "/api/v1/restores")
         | ("POST", "/api/v1/restores" | "/api/v1/restores/secret") => Role::Write,
         ("GET", "/api/v1/chunks/secret") => Role::Read,
         ("POST", "/api/v1/chunks/secret") => Role::Write,

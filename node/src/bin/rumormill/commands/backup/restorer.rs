@@ -6,7 +6,7 @@ use crate::commands::{aborts, delete};
 use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{CONCURRENCY, Method, explain_client_error, for_each_entry_page};
 use crate::support::terminal::Progress;
-use anyhow::{anyhow, bail};
+use anyhow::{anyhow, bail, ensure};
 use hyper::{StatusCode, header};
 use rumormill_agent::backup::{
     Backup, BackupKey, ErrorEffect, Interrupted, RestoreOptions, RestoreReport, RestoreStep, RestoreTarget,
@@ -18,7 +18,10 @@ use rumormill_agent::keys::write::Condition;
 use rumormill_api::KeyList;
 use rumormill_api::exact::{Json, SetBody, SetChange};
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
-use rumormill_api::restores::{AS_WRITTEN_HEADER, AppendBody, RestoreStart};
+use rumormill_api::prefix::common_prefix;
+use rumormill_api::restores::{
+    AS_WRITTEN_HEADER, AppendBody, BatchResults, RegisterBatch, RestoreStart, RestoredRegister,
+};
 use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, RevokeBody, SetKind};
 use rumormill_node::archive::Chunks;
@@ -32,8 +35,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::Semaphore;
 use tracing::warn;
 
-/// Backups with at least this many keys are compared with one full listing instead of one read per key.
+/// Backups with at least this many keys are compared with one listing instead of one read per key.
 const LISTED_MIN: usize = 100;
+
+/// Number of listed entries that cost about as much as the read of one key.
+const ENTRIES_PER_READ: usize = 20;
 
 /// Maximum size of the request bodies in progress, which is about four of the largest values. A node serves concurrent requests
 /// in turns, so with many large ones, a busy node or a slow link would finish none of them in time.
@@ -48,7 +54,9 @@ pub(super) struct Restorer<'a> {
     prints_json: bool,
     /// One permit for each byte of [`SENDING_BYTES_MAX`].
     send_budget: Semaphore,
-    /// The node's entries before the first write, if they were listed.
+    /// The prefix that all keys in the file share.
+    prefix: &'a str,
+    /// The node's entries under `prefix` before the first write, if they were listed.
     listed_entries: OnceCell<HashMap<String, Vec<StoredEntry>>>,
     progress: RefCell<Option<Progress>>,
     aborted: RefCell<AbortedRollouts>,
@@ -72,6 +80,10 @@ impl<'a> Restorer<'a> {
             options,
             prints_json,
             send_budget: Semaphore::new(SENDING_BYTES_MAX),
+            prefix: match (backup.keys.first(), backup.keys.last()) {
+                (Some(first), Some(last)) => common_prefix(first.name(), last.name()),
+                _ => "",
+            },
             listed_entries: OnceCell::new(),
             progress: RefCell::default(),
             aborted: RefCell::default(),
@@ -182,20 +194,26 @@ impl RestoreTarget for Restorer<'_> {
             return Ok(());
         }
         let mut all = HashMap::new();
-        for_each_entry_page(&self.client, "", |entries: Vec<StoredEntry>| {
+        let listing = for_each_entry_page(&self.client, self.prefix, |entries: Vec<StoredEntry>| {
+            ensure!(all.len() < key_count * ENTRIES_PER_READ, "the store is much larger than the file");
             for entries_of_key in entries.chunk_by(|a, b| a.key == b.key) {
                 all.insert(entries_of_key[0].key.clone(), entries_of_key.to_vec());
             }
             Ok(())
-        })
-        .await?;
-        self.listed_entries.get_or_init(|| all);
+        });
+        // Otherwise each key is read on its own, which reports any lasting error.
+        if listing.await.is_ok() {
+            self.listed_entries.get_or_init(|| all);
+        }
         Ok(())
     }
 
     async fn read(&self, key: &BackupKey, is_retry: bool) -> anyhow::Result<Vec<StoredEntry>> {
         let name = key.name();
-        if !is_retry && let Some(listed) = self.listed_entries.get() {
+        if !is_retry
+            && name.starts_with(self.prefix)
+            && let Some(listed) = self.listed_entries.get()
+        {
             return Ok(listed.get(name).cloned().unwrap_or_default());
         }
         // Only a listing returns all kinds of a key.
@@ -258,6 +276,28 @@ impl RestoreTarget for Restorer<'_> {
                 self.send(Method::POST, &path("sets"), Condition::Always, Some(&SetChange::Remove(element)))
                     .await
             }
+        }
+    }
+
+    fn has_listing(&self) -> bool {
+        self.listed_entries.get().is_some()
+    }
+
+    async fn apply_batch(
+        &self,
+        registers: Vec<RestoredRegister>,
+    ) -> anyhow::Result<Option<Vec<anyhow::Result<()>>>> {
+        let mut batch = RegisterBatch::default();
+        batch.registers = registers;
+        match self.client.send::<BatchResults>(Method::PUT, "restores", Some(&batch)).await {
+            Ok(results) => {
+                let to_result =
+                    |error: Option<_>| error.map_or(Ok(()), |error| Err(ClientError::Refused(error).into()));
+                Ok(Some(results.errors.into_iter().map(to_result).collect()))
+            }
+            // The token has a scope, for example. If a single write fails too, its error is more specific.
+            Err(ClientError::Refused(_)) => Ok(None),
+            Err(error) => Err(error.into()),
         }
     }
 
