@@ -476,14 +476,23 @@ fn report_covers_all_nodes_and_omits_secrets() {
 
 /// systemd waits for these notifications in a unit with `Type=notify`.
 #[test]
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 fn node_notifies_systemd_of_readiness_and_shutdown() {
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::SocketAddr;
+
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let path = directory.path().join("notify");
-    let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("create test fixture");
+    let path = directory.path().join("notify").display().to_string();
+    check_notifications(&path, &SocketAddr::from_pathname(&path).expect("a short path"));
+    check_notifications(&format!("@{path}"), &SocketAddr::from_abstract_name(&path).expect("a short name"));
+}
+
+#[cfg(target_os = "linux")]
+fn check_notifications(variable: &str, address: &std::os::unix::net::SocketAddr) {
+    let socket = std::os::unix::net::UnixDatagram::bind_addr(address).expect("create test fixture");
     socket.set_read_timeout(Some(Duration::from_secs(30))).expect("set read timeout");
     let mut command = rumormill(&[]);
-    command.env("NOTIFY_SOCKET", &path);
+    command.env("NOTIFY_SOCKET", variable);
     let node = Process::start_by(command, "service", "127.0.0.1:0", &[]);
     let notification = || {
         let mut text = [0; 64];

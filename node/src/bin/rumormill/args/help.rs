@@ -12,7 +12,7 @@ pub(crate) const WIDTH: usize = 100;
 
 /// The end of the top-level help.
 pub(super) const FOOTER: &str = "\
-To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.
+To get started, run `rumormill demo --nodes 15`. It starts real nodes, and shows their gossip.
 
 Examples:
   rumormill run

@@ -286,7 +286,7 @@ impl std::fmt::Display for AllowedValues {
             Self::Address(example) => write!(f, "it must be an address with a port, such as {example}"),
             Self::Path => f.write_str("it must be a path"),
             Self::Bytes => write!(f, "it {}", size::SYNTAX),
-            Self::Tags => f.write_str(r#"it must be a list of tags such as ["zone=eu-1"], or a map of strings such as {zone: "eu-1"}"#),
+            Self::Tags => f.write_str(r#"it must be a list of tags such as ["zone=eu-1"], or a map of strings such as {zone: "eu-1"}; put a number or a word such as true in quotes"#),
             Self::List(what) => write!(f, "it must be a list of {what}"),
             Self::OneOf(words) => write!(f, "it must be one of {}", words.join(", ")),
             Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),

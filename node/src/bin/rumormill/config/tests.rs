@@ -235,7 +235,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     check("a.yaml", "dns: true\n", &["such as 127.0.0.1:7753"]);
     check("a.yaml", "data_dir:\n", &["'data_dir' has no value"]);
     check("a.yaml", "store_bytes_max: 512M\n", &["512MiB", "bytes"]);
-    check("a.yaml", "tags: {version: 1.10}\n", &["a map of strings"]);
+    check("a.yaml", "tags: {version: 1.10}\n", &["a map of strings", "in quotes"]);
     check("a.yaml", "just text\n", &["a map of settings"]);
     check("a.yaml", "proxy: [http://user:secret@proxy]\n", &["http://***@proxy"]);
     check("a.json", "{", &["is not JSON"]);

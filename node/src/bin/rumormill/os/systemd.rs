@@ -1,30 +1,36 @@
 //! Status notifications for systemd units with `Type=notify`. They have no effect outside systemd.
 
-#[cfg(unix)]
-use sd_notify::{NotifyState, notify};
-
 /// Notifies systemd that the node is ready, so that dependent units can start.
 pub(crate) fn notify_ready() {
-    #[cfg(unix)]
-    send_notification(NotifyState::Ready);
+    notify("READY=1\n");
 }
 
 /// Sets the text that `systemctl status` shows.
-#[cfg_attr(not(unix), expect(unused_variables, reason = "systemd exists only on Unix"))]
 pub(crate) fn notify_status(text: &str) {
-    #[cfg(unix)]
-    send_notification(NotifyState::Status(text));
+    notify(&format!("STATUS={text}\n"));
 }
 
 /// Notifies systemd that the node is shutting down.
 pub(crate) fn notify_stopping() {
-    #[cfg(unix)]
-    send_notification(NotifyState::Stopping);
+    notify("STOPPING=1\n");
 }
 
-#[cfg(unix)]
-fn send_notification(state: NotifyState<'_>) {
-    if let Err(error) = notify(&[state]) {
+#[cfg(target_os = "linux")]
+fn notify(message: &str) {
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
+    let address = match socket.as_encoded_bytes().strip_prefix(b"@") {
+        Some(name) => SocketAddr::from_abstract_name(name),
+        None => SocketAddr::from_pathname(&socket),
+    };
+    let sent =
+        address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address));
+    if let Err(error) = sent {
         tracing::warn!(%error, "failed to send a status notification to systemd");
     }
 }
+
+#[cfg(not(target_os = "linux"))]
+fn notify(_message: &str) {}
