@@ -1,11 +1,7 @@
 # Publishes a release and deploys the dashboard to GitHub Pages when a version tag is pushed. A tag with a suffix, such as
 # `v0.4.0-rc.1`, publishes a prerelease and deploys nothing.
 #
-# Before the first release, change two repository settings. Otherwise the files are published, but the deployment fails.
-#
-# 1. Settings > Pages: set the source to "GitHub Actions".
-# 2. Settings > Environments > github-pages: add a deployment rule for the tags `v*`. By default only the default branch
-#    can deploy.
+# pages.yml lists the repository settings that the deployment needs. If it fails, it can be repeated on its own.
 name: Release
 on:
   push:
@@ -79,21 +75,12 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
-      - run: mkdir target/page && tar xzf target/dist/rumormill-*-page.tar.gz -C target/page --strip-components 1
-      - uses: actions/upload-pages-artifact@v5
-        with:
-          path: target/page
 
   page:
     needs: make
     if: ${{ !contains(github.ref_name, '-') }}
-    runs-on: ubuntu-latest
     permissions:
+      contents: read
       pages: write
       id-token: write
-    environment:
-      name: github-pages
-      url: ${{ steps.publish.outputs.page_url }}
-    steps:
-      - id: publish
-        uses: actions/deploy-pages@v5
+    uses: ./.github/workflows/pages.yml

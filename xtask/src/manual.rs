@@ -127,6 +127,19 @@ fn manual_lists_every_page_and_stays_short() {
     assert!(guide_words <= GUIDE_WORDS_MAX, "the guide has {guide_words} words");
 }
 
+/// Interactive zsh passes `#` and the words after it to the command.
+#[test]
+fn shell_commands_have_no_trailing_comments() {
+    let project = Project::find().unwrap();
+    for (path, text) in text_files(project.root()).iter().filter(|(path, _)| path.ends_with(".md")) {
+        let blocks = text.split("```").filter_map(|block| block.strip_prefix("sh\n"));
+        // A here-document is the content of a file.
+        for line in blocks.filter(|block| !block.contains("<<")).flat_map(str::lines) {
+            assert!(!line.trim_start().contains(" # "), "{path}: move the comment into the text: {line}");
+        }
+    }
+}
+
 #[test]
 fn guide_to_own_state_quotes_compiled_code() {
     let project = Project::find().unwrap();
