@@ -100,6 +100,19 @@ impl fmt::Display for InvalidPrefix {
 
 impl std::error::Error for InvalidPrefix {}
 
+/// Ends a part of a watch that is a whole key instead of a prefix. No key contains it, and it sorts before every other character.
+#[doc(hidden)]
+pub const END_OF_KEY: char = '\0';
+
+/// Returns `true` if `key` belongs to a part of a watch, which is a prefix, or a key with [`END_OF_KEY`].
+#[doc(hidden)]
+pub fn is_in_part(key: &str, part: &str) -> bool {
+    match part.strip_suffix(END_OF_KEY) {
+        Some(only_key) => key == only_key,
+        None => key.starts_with(part),
+    }
+}
+
 /// Returns the longest prefix of both strings.
 #[doc(hidden)]
 pub fn common_prefix<'a>(left: &'a str, right: &str) -> &'a str {

@@ -2,6 +2,7 @@
 
 use rumormill_agent::keys::reserved::is_watched;
 use rumormill_api::MemberEvent;
+use rumormill_api::prefix::{END_OF_KEY, is_in_part};
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Instant, Kind, NodeId};
 use std::collections::{BTreeMap, VecDeque};
@@ -207,6 +208,9 @@ impl Subscriptions {
 
 /// Returns `true` if a watch of one of `prefixes`, which are sorted and disjoint, reports `key`.
 pub(crate) fn is_watched_under_any(key: &Key, prefixes: &[String]) -> bool {
-    let preceding = &prefixes[..prefixes.partition_point(|prefix| prefix.as_str() <= key.as_str())];
-    preceding.last().is_some_and(|prefix| is_watched(key.as_str(), prefix))
+    let key = key.as_str();
+    let preceding = &prefixes[..prefixes.partition_point(|part| part.trim_end_matches(END_OF_KEY) <= key)];
+    preceding
+        .last()
+        .is_some_and(|part| is_in_part(key, part) && is_watched(key, part.trim_end_matches(END_OF_KEY)))
 }

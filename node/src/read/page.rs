@@ -4,6 +4,7 @@ use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::keys::convert::{self, Entry};
 use rumormill_agent::keys::reserved::{is_listed, is_watched, is_within_watch};
+use rumormill_api::prefix::{END_OF_KEY, is_in_part};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
 use std::sync::Arc;
@@ -28,7 +29,7 @@ impl KeySelection {
         Self { is_for_watch: true, ..self }
     }
 
-    /// Returns the selected keys that start with one of `parts`. A part does not reveal reserved keys that the selection hides.
+    /// Returns the selected keys that are [in one](is_in_part) of `parts`. A part does not reveal reserved keys that the selection hides.
     pub(crate) fn narrowed(self, parts: &[String]) -> Self {
         let mut prefixes: Vec<String> = Vec::new();
         for selected in self.prefixes.iter() {
@@ -123,7 +124,7 @@ pub(super) fn read<T: PageItem>(
     {
         // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
         for (key, reading) in engine.state().scan_from(after.max(prefix)) {
-            if !key.as_str().starts_with(prefix) {
+            if !is_in_part(key.as_str(), prefix) {
                 break;
             }
             if key.as_str() == after {
@@ -137,7 +138,7 @@ pub(super) fn read<T: PageItem>(
                 return page;
             }
             let is_visible = if selection.is_for_watch {
-                is_watched(key.as_str(), prefix)
+                is_watched(key.as_str(), prefix.trim_end_matches(END_OF_KEY))
             } else {
                 is_listed(key.as_str())
             };

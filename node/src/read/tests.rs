@@ -154,8 +154,8 @@ async fn run_of_hidden_keys_takes_several_calls_and_causes_no_empty_page() {
 #[tokio::test]
 async fn narrowed_watch_reports_only_its_parts_within_the_scope() {
     let reader = start().await;
-    let keys = ["a/1", "a/2", "a/3", "b/1", "c/1"];
-    let parts = ["c", "a/3", "b/", "a/1", "a/1/x", "rumormill:"].map(str::to_owned);
+    let keys = ["a/1", "a/2", "a/3", "a/30", "b/1", "c/1"];
+    let parts = ["c", "a/3\0", "b/", "a/1", "a/1/x", "rumormill:"].map(str::to_owned);
     let selection = reader.select("").narrowed(&parts);
     for key in keys {
         reader.node().set(key, 1).await.expect("set");

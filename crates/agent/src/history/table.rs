@@ -112,6 +112,18 @@ impl HistoryTable {
         self.lists.iter().map(Box::as_ref)
     }
 
+    /// Returns the lists of the keys under `prefix`, in an arbitrary order.
+    pub(super) fn lists_under<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> Box<dyn Iterator<Item = &'a VersionList> + 'a> {
+        if prefix.is_empty() {
+            // This avoids a lookup for each key.
+            return Box::new(self.lists());
+        }
+        Box::new(self.keys_under(prefix).filter_map(|key| self.get(key.as_str())))
+    }
+
     /// Returns the keys that have a list, in order from `start`.
     pub(super) fn keys_from(&self, start: &str) -> impl Iterator<Item = &Key> {
         self.keys.range::<str, _>((Bound::Included(start), Bound::Unbounded)).map(|name| &name.0)

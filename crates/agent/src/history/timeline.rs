@@ -183,7 +183,7 @@ pub(crate) fn recent_changes(
 ) -> ChangeList {
     let is_candidate = |version: &Version| version.written_at_us < before_us && version.is_listed();
     let mut times: Vec<(u64, &Key)> = Vec::new();
-    for list in state.table.lists().filter(|list| list.key.as_str().starts_with(prefix)) {
+    for list in state.table.lists_under(prefix) {
         let versions = list.versions().iter().filter(|version| is_candidate(version));
         times.extend(versions.map(|version| (version.written_at_us, &list.key)));
     }

@@ -15,15 +15,17 @@ pub(crate) fn notify_stopping() {
     notify("STOPPING=1\n");
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 fn notify(message: &str) {
+    #[cfg(target_os = "linux")]
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let address = match socket.as_encoded_bytes().strip_prefix(b"@") {
+        #[cfg(target_os = "linux")]
         Some(name) => SocketAddr::from_abstract_name(name),
-        None => SocketAddr::from_pathname(&socket),
+        _ => SocketAddr::from_pathname(&socket),
     };
     let sent =
         address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address));
@@ -32,5 +34,5 @@ fn notify(message: &str) {
     }
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(unix))]
 fn notify(_message: &str) {}

@@ -77,7 +77,7 @@ struct WatchQuery {
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
-    ("Rumormill-Only" = Option<String>, Header, description = "Narrows the watch to the keys that also start with one of these prefixes: at most 4,096, percent-encoded and separated by commas"),
+    ("Rumormill-Only" = Option<String>, Header, description = "Narrows the watch to the keys that also start with one of these prefixes: at most 4,096, percent-encoded and separated by commas. One that ends with `%00` matches only that key"),
 ), responses(
     (status = 101, description = "The same events over a WebSocket"),
     (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),

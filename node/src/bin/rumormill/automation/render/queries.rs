@@ -66,7 +66,7 @@ impl Query {
     /// Returns a substitute for the response, if its keys are not loaded yet.
     pub(super) fn guess(&self, data: &mut TemplateData) -> Option<Response> {
         let (Self::Key(name) | Self::Keys(name)) = self else { return None };
-        match (self, data.guess_unless_loaded(name)?) {
+        match (self, data.guess_unless_loaded(name, matches!(self, Self::Key(_)))?) {
             (Self::Key(_), Guess::Like(similar)) => Some(list_entries(data.loaded_entry(&similar))),
             (Self::Key(_), Guess::Default) => {
                 let value = RawValue::from_string(DEFAULT_GUESS.to_owned()).expect("valid JSON");

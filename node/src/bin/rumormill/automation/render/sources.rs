@@ -7,7 +7,7 @@ use super::guesses::{Guess, Guesses};
 use super::hints::PARTIAL_DATA_COMMENT;
 use super::pause::{PauseSwitch, Paused};
 use super::pins::Pins;
-use super::watch_plan::{self, Watched};
+use super::watch_plan::{self, Watched, exactly};
 use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, ClusterView, KeyMirror};
@@ -80,10 +80,10 @@ impl TemplateData {
     /// Records a read of `key`, and returns its entry if it exists and is loaded.
     pub(super) fn entry(&mut self, key: &str) -> Option<&EntryView> {
         self.reads.used_keys.keys.insert(key.to_owned());
-        self.reads.has_read_unloaded_data |= !self.is_loaded(key);
+        self.reads.has_read_unloaded_data |= !self.is_loaded(&exactly(key));
         match &self.staged_entry {
             Some(staged) if staged.key == key => Some(staged),
-            _ => self.pins.entry(key, self.mirror_covering(key)?.entry(key)),
+            _ => self.pins.entry(key, self.mirror_covering(&exactly(key))?.entry(key)),
         }
     }
 
@@ -105,8 +105,9 @@ impl TemplateData {
     }
 
     /// Returns a guess for a key or a prefix that is not loaded.
-    pub(super) fn guess_unless_loaded(&mut self, name: &str) -> Option<Guess> {
-        if self.is_loaded(name) {
+    pub(super) fn guess_unless_loaded(&mut self, name: &str, is_key: bool) -> Option<Guess> {
+        let is_loaded = if is_key { self.is_loaded(&exactly(name)) } else { self.is_loaded(name) };
+        if is_loaded {
             self.reads.guesses.on_loaded_read(name);
             return None;
         }
@@ -119,7 +120,7 @@ impl TemplateData {
 
     /// Returns the node's entry for `key`, without recording a read.
     pub(super) fn loaded_entry(&self, key: &str) -> Option<&EntryView> {
-        self.mirror_covering(key)?.entry(key)
+        self.mirror_covering(&exactly(key))?.entry(key)
     }
 
     /// Returns the node's entries under `prefix`, without recording a read.
@@ -157,7 +158,7 @@ impl TemplateData {
     fn find_forbidden<'a>(&self, used: &'a UsedKeys) -> Option<&'a String> {
         let includes_any =
             |prefix| self.mirror_covering(prefix).is_some_and(|mirror| mirror.includes_any(prefix));
-        let key = used.keys.iter().find(|key| !self.includes_all(key));
+        let key = used.keys.iter().find(|key| !self.includes_all(&exactly(key)));
         key.or_else(|| used.prefixes.iter().find(|prefix| !includes_any(prefix)))
     }
 
@@ -177,8 +178,9 @@ impl TemplateData {
 
     /// Returns the keys that a template has named, and that the node does not have.
     fn absent_keys(&self, used: &UsedKeys) -> Vec<String> {
-        let is_absent =
-            |key: &&String| self.mirror_covering(key).is_some_and(|mirror| mirror.entry(key).is_none());
+        let is_absent = |key: &&String| {
+            self.mirror_covering(&exactly(key)).is_some_and(|mirror| mirror.entry(key).is_none())
+        };
         used.keys.iter().filter(is_absent).cloned().collect()
     }
 
@@ -279,7 +281,7 @@ impl TemplateSources {
         }
         let TemplateReads { used_keys, has_read_cluster, has_guessed, .. } = reads;
         self.has_guessed |= has_guessed;
-        self.wanted.extend(used_keys.keys.into_iter().chain(used_keys.prefixes));
+        self.wanted.extend(watched_parts(&used_keys));
         self.set_watches(watch_plan::plan(self.watches.keys().cloned().collect(), &self.wanted));
         if has_read_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
             let target = self.target.clone();
@@ -381,7 +383,7 @@ impl TemplateSources {
         if self.data.lock().staged_entry.is_some() {
             return;
         }
-        self.wanted = &rendered.used_keys.keys | &rendered.used_keys.prefixes;
+        self.wanted = watched_parts(&rendered.used_keys).collect();
         self.has_guessed = false;
         let is_used = |watched: &&Watched| self.wanted.iter().any(|prefix| watched.covers(prefix));
         self.set_watches(self.watches.keys().filter(is_used).cloned().collect());
@@ -438,4 +440,8 @@ impl TemplateSources {
             });
         }
     }
+}
+
+fn watched_parts(used: &UsedKeys) -> impl Iterator<Item = String> {
+    used.keys.iter().map(|key| exactly(key)).chain(used.prefixes.iter().cloned())
 }

@@ -1,7 +1,7 @@
 //! Distributes the prefixes that a template reads over a limited number of watches.
 
 use rumormill_agent::keys::reserved::{is_reserved, is_within_watch};
-use rumormill_api::prefix::common_prefix;
+use rumormill_api::prefix::{END_OF_KEY, common_prefix};
 use rumormill_core::store::RESERVED_PREFIX;
 use rumormill_node::client::query_value;
 use std::collections::BTreeSet;
@@ -30,13 +30,18 @@ impl Watched {
     }
 
     pub(super) fn common_prefix(&self) -> &str {
-        common_prefix(&self.0[0], &self.0[self.0.len() - 1])
+        common_prefix(&self.0[0], &self.0[self.0.len() - 1]).trim_end_matches(END_OF_KEY)
     }
 
     /// Returns the prefixes that narrow the common one.
     pub(super) fn parts(&self) -> &[String] {
-        if self.0.len() == 1 { &[] } else { &self.0 }
+        if self.0[0] == self.common_prefix() { &[] } else { &self.0 }
     }
+}
+
+/// Returns the prefix that matches only `key`, and no longer one.
+pub(super) fn exactly(key: &str) -> String {
+    format!("{key}{END_OF_KEY}")
 }
 
 /// Returns watches that cover `wanted`. They include the `current` ones if possible, so that loaded keys stay loaded.
@@ -109,6 +114,15 @@ mod tests {
         let prefixes: Vec<_> = watches.iter().map(Watched::common_prefix).collect();
         assert_eq!(prefixes, ["app/ä", "app/ö", "db/", "rumormill:"]);
         assert_eq!(Watched::new(&["app/ä", "app/ö"]).common_prefix(), "app/");
+    }
+
+    #[test]
+    fn key_does_not_load_the_keys_that_start_with_it() {
+        let watches = plan(Vec::new(), &[exactly("user")].into());
+        assert_eq!((watches[0].common_prefix(), watches[0].parts()), ("user", &[exactly("user")][..]));
+        assert!(is_watched(&exactly("user"), &watches));
+        assert!(!is_watched("user", &watches));
+        assert!(!is_watched(&exactly("users/1"), &watches));
     }
 
     #[test]
