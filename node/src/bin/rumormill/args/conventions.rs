@@ -142,7 +142,7 @@ fn check_option(option: &Arg, path: &str) {
         for duration in ["2000ms", "2s", "2m", "1h", "1.5m", "1m30s"] {
             assert!(accepts(option, duration), "`{path} --{name}` rejects {duration}");
         }
-        assert_eq!(accepts(option, "200"), names_unit, "`{path} --{name}` with a bare number");
+        assert_eq!(accepts(option, "2"), names_unit, "`{path} --{name}` with a bare number");
     }
 }
 

@@ -109,7 +109,11 @@ fn parse_list(setting: Setting, list: &str) -> Result<String, ExperimentError> {
         _ => value.to_owned(),
     });
     let list = values.collect::<Vec<_>>().join(",");
-    Experiment::default().set(setting, &list)?;
+    // As in other commands, the parser checks the form of a time, and the command checks its range.
+    let is_time = matches!(setting, Setting::Latency | Setting::Interval);
+    if !is_time || list.split(',').any(|value| duration::milliseconds(value).is_err()) {
+        Experiment::default().set(setting, &list)?;
+    }
     Ok(list)
 }
 
