@@ -62,6 +62,8 @@ pub struct Disk<M: Medium> {
     log: Option<Log<M::File>>,
     /// The ID of the latest log.
     log_id: LogId,
+    /// The ID of the latest commits that were appended to a log.
+    appended_log_id: LogId,
     /// The generation of this start, which makes the IDs of its logs unique.
     generation: u64,
     /// Records that are in the log, and not yet in the state file.
@@ -89,6 +91,7 @@ impl<M: Medium> Disk<M> {
             file: None,
             log: None,
             log_id: LogId::default(),
+            appended_log_id: LogId::default(),
             generation: writer.generation.0,
             logged: Records::new(),
             medium,
@@ -184,21 +187,23 @@ impl<M: Medium> Disk<M> {
     /// Returns the saved store, and a description of the damage to the log.
     fn read(&mut self, writer: Writer, limits: Limits) -> Result<(Store, Option<String>), Failure> {
         let file = self.open_file()?;
-        let mut log_damage = None;
-        if let Some(LogReference { id, is_partly_applied }) = file.log()? {
-            let Replay { records, damage } = replay(&self.medium.open(FileKind::Log)?, id)?;
-            match damage {
-                Some(why) if is_partly_applied => return Err(Failure::Damaged(why)),
-                damage => log_damage = damage,
-            }
-            self.log_id = id;
-            self.logged = records;
+        let reference = file.log()?;
+        let applied_id = file.applied_log()?;
+        let log = self.medium.open(FileKind::Log)?;
+        let Replay { records, damage } = replay(&log, reference.map(|log| log.id), applied_id)?;
+        if let Some(why) = &damage
+            && reference.is_some_and(|log| log.is_partly_applied)
+        {
+            return Err(Failure::Damaged(why.clone()));
         }
+        self.log_id = reference.map_or(applied_id, |log| log.id);
+        self.appended_log_id = if records.is_empty() { applied_id } else { self.log_id };
+        self.logged = records;
         let store = file.load(&self.logged, writer, limits)?;
         self.contacts = file.contacts()?;
         self.has_commit = file.owner()?.is_some();
         self.file = Some(file);
-        Ok((store, log_damage))
+        Ok((store, damage))
     }
 
     fn open_file(&self) -> Result<File, Failure> {
@@ -220,12 +225,17 @@ impl<M: Medium> Disk<M> {
 
     /// Appends the pending records to the log. Returns `false` if they need a checkpoint.
     fn append(&mut self) -> bool {
-        self.log.take_if(|_| !self.medium.is_in_place(FileKind::Log));
+        self.log.take_if(|log| !log.is_whole() || !self.medium.is_in_place(FileKind::Log));
         let Some(log) = &mut self.log else { return false };
         if !self.medium.is_in_place(FileKind::State) {
             return false;
         }
-        log.append(&self.pending, self.log_id).unwrap_or_else(|_| {
+        let is_appended = log.append(&self.pending, self.log_id);
+        // A failed write may have reached the file.
+        if !matches!(is_appended, Ok(false)) {
+            self.appended_log_id = self.log_id;
+        }
+        is_appended.unwrap_or_else(|_| {
             // If the fault lasts, the checkpoint reports it.
             self.log = None;
             false
@@ -258,7 +268,7 @@ impl<M: Medium> Disk<M> {
 
     fn take_log(&mut self) -> Option<Log<M::File>> {
         match self.log.take() {
-            Some(log) if self.medium.is_in_place(FileKind::Log) => Some(log),
+            Some(log) if log.is_whole() && self.medium.is_in_place(FileKind::Log) => Some(log),
             _ => Log::open(self.medium.open(FileKind::Log).ok()?).ok(),
         }
     }
@@ -266,14 +276,15 @@ impl<M: Medium> Disk<M> {
     /// Commits the logged and the pending records to the state file, which `next_log` then continues.
     fn checkpoint(&mut self, contacts: &[Address], next_log: Option<LogReference>) -> Result<(), Failure> {
         if self.file.is_some() && !self.medium.is_in_place(FileKind::State) {
-            return Err(Failure::Damaged("the file was removed or replaced".into()));
+            return Err(Failure::Damaged("the file was removed, emptied or replaced".into()));
         }
         let file = match self.file.take() {
             Some(file) => file,
             None => self.open_file()?,
         };
         let file = self.file.insert(file);
-        let metadata = Metadata { owner: &self.owner, contacts, log: next_log };
+        let metadata =
+            Metadata { owner: &self.owner, contacts, log: next_log, applied_log: self.appended_log_id };
         let logged = self.logged.iter().filter(|(key, _)| !self.pending.contains_key(*key));
         let records = logged.clone().chain(&self.pending);
         // Release the reserved disk space only if the previous commit failed and this commit shrinks the
@@ -347,7 +358,8 @@ fn replace_owner(medium: &impl Medium, owner: &Owner) -> Result<(), Failure> {
     let file = File::open(backend)?;
     let Some(previous) = file.owner()? else { return Ok(()) };
     if previous != *owner || !file.contacts()?.is_empty() {
-        file.commit(iter::empty(), Metadata { owner, contacts: &[], log: file.log()? }, false)?;
+        let metadata = Metadata { owner, contacts: &[], log: file.log()?, applied_log: file.applied_log()? };
+        file.commit(iter::empty(), metadata, false)?;
     }
     Ok(())
 }

@@ -99,6 +99,8 @@ pub(crate) struct Metadata<'a> {
     pub(crate) owner: &'a Owner,
     pub(crate) contacts: &'a [Address],
     pub(crate) log: Option<LogReference>,
+    /// The latest log whose commits are all in the file.
+    pub(crate) applied_log: LogId,
 }
 
 /// The total size of the records that a commit has replaced, and of those that it has written.
@@ -156,6 +158,13 @@ impl File {
             let (id, is_partly_applied) = postcard::from_bytes(bytes).ok()?;
             Some(LogReference { id: LogId(id), is_partly_applied })
         })
+    }
+
+    /// See [`Metadata::applied_log`].
+    pub(crate) fn applied_log(&self) -> Result<LogId, Failure> {
+        let id =
+            self.read_metadata("applied_log", |bytes| Some(u64::from_le_bytes(bytes.try_into().ok()?)))?;
+        Ok(LogId(id.unwrap_or_default()))
     }
 
     /// Reads a metadata value. Returns [`Failure::Damaged`] if `read` cannot decode it.
@@ -230,7 +239,7 @@ impl File {
     pub(crate) fn commit<'a>(
         &self,
         records: impl Iterator<Item = RecordRef<'a>> + Clone,
-        Metadata { owner, contacts, log }: Metadata<'_>,
+        Metadata { owner, contacts, log, applied_log }: Metadata<'_>,
         is_short_of_space: bool,
     ) -> Result<SizeChange, Failure> {
         catch_corruption(|| {
@@ -264,6 +273,7 @@ impl File {
                 about.insert("cluster", owner.cluster.as_bytes())?;
                 about.insert("node", owner.node.as_bytes())?;
                 about.insert("contacts", contacts.as_slice())?;
+                about.insert("applied_log", applied_log.0.to_le_bytes().as_slice())?;
                 if let Some(LogReference { id, is_partly_applied }) = log {
                     let log = postcard::to_vec(&(id.0, is_partly_applied));
                     about.insert("log", log.expect("encoding to memory does not fail").as_slice())?;

@@ -67,7 +67,7 @@ impl Medium for LockedDirectory {
 
     fn is_in_place(&self, kind: FileKind) -> bool {
         match fs::metadata(self.path_of(kind)) {
-            Ok(file) => file_id(&file) == self.opened_file_ids[kind as usize].get(),
+            Ok(file) => file.len() > 0 && file_id(&file) == self.opened_file_ids[kind as usize].get(),
             // Only a missing file counts as removed. Any other error is reported by the next write.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }

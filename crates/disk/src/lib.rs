@@ -48,7 +48,7 @@ pub trait Medium {
     /// Opens a file, creating it if necessary.
     fn open(&self, kind: FileKind) -> io::Result<Self::File>;
 
-    /// Returns `false` if a file has been removed or replaced since it was last opened. Writes
+    /// Returns `false` if a file has been removed, emptied or replaced since it was last opened. Writes
     /// through the open handle would then be lost.
     fn is_in_place(&self, _kind: FileKind) -> bool {
         true

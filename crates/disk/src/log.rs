@@ -55,6 +55,11 @@ impl<F: StorageBackend> Log<F> {
         Ok(log)
     }
 
+    /// Returns `false` if another program has truncated the file.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.file.len().is_ok_and(|len| len == LOG_BYTES as u64)
+    }
+
     /// Appends a commit durably. Returns `false` if it does not fit. After an error, the log must not be used again.
     pub(crate) fn append(&mut self, records: &Records, id: LogId) -> Result<bool, BackendError> {
         let free_bytes = LOG_BYTES - self.end;
@@ -99,11 +104,26 @@ pub(crate) struct Replay {
     pub(crate) damage: Option<String>,
 }
 
-/// Reads the commits that have the given ID.
-pub(crate) fn replay(file: &impl StorageBackend, id: LogId) -> Result<Replay, BackendError> {
+/// Reads the commits that continue a state file. They have the ID `id`, unless the file is complete. The log can also still
+/// contain the commits with the ID `applied_id`, which are in the state file already.
+pub(crate) fn replay(
+    file: &impl StorageBackend,
+    id: Option<LogId>,
+    applied_id: LogId,
+) -> Result<Replay, BackendError> {
     let mut bytes = vec![0; file.len()?.min(LOG_BYTES as u64) as usize];
     file.read(0, &mut bytes)?;
     let mut replay = Replay::default();
+    if let Some(first_id) = bytes.first_chunk().map(|id| LogId(u64::from_le_bytes(*id)))
+        && Some(first_id) != id
+        && first_id != applied_id
+        && decode_frame(&bytes, 0, first_id).is_some()
+    {
+        replay.damage =
+            Some("the write-ahead log continues a state file that is missing or was replaced".to_owned());
+        return Ok(replay);
+    }
+    let Some(id) = id else { return Ok(replay) };
     let mut offset = 0;
     while let Some((records, frame_bytes)) = decode_frame(&bytes, offset, id) {
         replay.records.extend(records);

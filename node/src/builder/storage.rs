@@ -171,7 +171,7 @@ async fn open_disk(
     })?;
     if let Some(damaged) = set_aside {
         let remainder = if store.is_empty() { "an empty store" } else { "the data from before the damage" };
-        error!(folder = %folder.display(), "the state file is damaged; starting with {remainder}: {damaged}");
+        error!(folder = %folder.display(), "the saved data is damaged, and only peers can restore the lost writes; starting with {remainder}: {damaged}");
     }
     Ok((store, contacts, disk))
 }

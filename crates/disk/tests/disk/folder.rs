@@ -73,23 +73,32 @@ fn damaged_file_is_quarantined_and_the_store_starts_empty() {
 
 #[cfg(unix)]
 #[test]
-fn log_that_is_removed_during_a_run_loses_no_commit() {
-    let path = place("log-removed");
-    let mut opened = open(take(&path), "a", 1).expect("a new directory");
-    for (key, removes_log) in [("checkpoint", false), ("logged", true), ("after", false), ("last", false)] {
-        set(&mut opened.store, key, 1);
-        opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
-        if removes_log {
-            fs::remove_file(path.join("state.wal")).expect("the log exists");
+fn file_that_is_removed_or_emptied_during_a_run_loses_no_commit() {
+    for (name, is_removed) in
+        [("state.wal", true), ("state.wal", false), ("state.redb", true), ("state.redb", false)]
+    {
+        let path = place("file-lost");
+        let mut opened = open(take(&path), "a", 1).expect("a new directory");
+        for key in ["checkpoint", "logged", "after", "last"] {
+            set(&mut opened.store, key, 1);
+            if opened.disk.commit(opened.store.save(), &[]).is_err() {
+                opened.store.forget_saved();
+                opened.disk.commit(opened.store.save(), &[]).expect("a new file");
+            }
+            if key == "logged" {
+                let file = path.join(name);
+                if is_removed { fs::remove_file(file) } else { fs::write(file, "") }
+                    .expect("the file exists");
+            }
         }
+        let snapshot = place("file-lost-snapshot");
+        fs::create_dir(&snapshot).expect("create the directory");
+        for file in ["state.redb", "state.wal"] {
+            fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
+        }
+        let opened = open(take(&snapshot), "a", 2).expect("open the directory");
+        assert_eq!((opened.store.len(), opened.set_aside), (4, None), "{name}");
     }
-    let snapshot = place("log-removed-snapshot");
-    fs::create_dir(&snapshot).expect("create the directory");
-    for file in ["state.redb", "state.wal"] {
-        fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
-    }
-    let opened = open(take(&snapshot), "a", 2).expect("open the directory");
-    assert_eq!((opened.store.len(), opened.set_aside), (4, None));
 }
 
 #[test]

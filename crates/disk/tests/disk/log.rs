@@ -70,6 +70,25 @@ fn missing_log_is_reported_only_after_a_crash() {
 }
 
 #[test]
+fn log_without_its_state_file_is_reported() {
+    for is_older_copy in [false, true] {
+        let medium = killed_after(2);
+        let Opened { mut disk, mut store, .. } = open(medium.clone(), "a", 2).expect("open the disk");
+        let older = if is_older_copy { medium.content(FileKind::State) } else { Vec::new() };
+        for value in [3, 4] {
+            set(&mut store, "k", value);
+            disk.commit(store.save(), &[]).expect("the commit succeeds");
+        }
+        medium.kill();
+        drop(disk);
+        medium.revive();
+        medium.replace(FileKind::State, older);
+        let damaged = open(medium, "a", 3).expect("open the disk").set_aside.expect("commits are lost");
+        assert!(damaged.why.contains("missing or was replaced"), "{damaged}");
+    }
+}
+
+#[test]
 fn adopted_directory_keeps_its_log() {
     let opened = Disk::adopt(killed_after(3), "other", writer("b", 2), Limits::default()).expect("adopt");
     assert_eq!((read(&opened.store, "k"), opened.set_aside), (Some(3), None));

@@ -253,7 +253,7 @@ fn invalid_body(detail: impl Into<String>) -> Failure {
 
 /// Restores many registers with one request.
 ///
-/// The writes are independent of each other, and share their wait for the disk.
+/// The writes are independent of each other, and share their wait for the disk. The route rejects a scoped token.
 #[utoipa::path(put, path = "/restores", tag = "store", request_body = RegisterBatch, responses(
     (status = 200, description = "The result of each write", body = BatchResults),
 ))]
