@@ -20,6 +20,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// Size of the file. It bounds the duration of a checkpoint, and its records fit in the space that is reserved for a full disk.
 const LOG_BYTES: usize = 256 * 1024;
 
+const PAGE_BYTES: usize = 4_096;
+
 /// Distinguishes the frames since a checkpoint from older ones. The state file names the ID that continues it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct LogId(pub(crate) u64);
@@ -83,7 +85,10 @@ impl<F: StorageBackend> Log<F> {
     /// Overwrites all frames, so that no replaced value remains in the file.
     pub(crate) fn clear(&mut self) -> Result<(), BackendError> {
         if self.end > 0 {
-            self.file.write(0, &vec![0; self.end])?;
+            // Linux would cache one large write as one unit, all of which each later commit would make dirty.
+            for offset in (0..self.end).step_by(PAGE_BYTES) {
+                self.file.write(offset as u64, &[0; PAGE_BYTES])?;
+            }
             self.file.sync_data()?;
             self.end = 0;
         }

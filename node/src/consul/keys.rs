@@ -44,7 +44,7 @@ impl KvRead {
             });
         }
         reader.node().require_mirrored_prefix(&name).map_err(Error::denied)?;
-        let separator = params.get("separator").map(str::to_owned);
+        let separator = params.get("separator").filter(|text| !text.is_empty()).map(str::to_owned);
         let form =
             if params.has("keys") { ListingFormat::Names { separator } } else { ListingFormat::Entries };
         Ok(Self::Listing(KeyListing::new(reader, name, form)))

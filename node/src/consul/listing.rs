@@ -50,7 +50,16 @@ impl KeyListing {
         ListingPass {
             scan: KeyScan::new(reader, self.selection.clone()),
             fingerprinter: Fingerprinter::new(&item::fingerprint_path(&self.prefix)),
+            listing: self.clone(),
+            last_folder: String::new(),
         }
+    }
+
+    /// Returns the name up to the first separator after the prefix, if the listing groups its keys that way.
+    fn folder_of<'a>(&self, name: &'a str) -> Option<&'a str> {
+        let ListingFormat::Names { separator: Some(separator) } = &self.format else { return None };
+        let len = self.prefix.len() + name[self.prefix.len()..].find(separator)? + separator.len();
+        Some(&name[..len])
     }
 
     /// Makes the first pass.
@@ -96,6 +105,8 @@ impl KeyListing {
 pub(super) struct ListingPass {
     scan: KeyScan,
     fingerprinter: Fingerprinter,
+    listing: KeyListing,
+    last_folder: String,
 }
 
 impl ListingPass {
@@ -108,9 +119,21 @@ impl ListingPass {
         // If a key has several kinds, the register takes precedence, as in the native API.
         page.dedup_by(|later, earlier| later.key == earlier.key);
         for item in &page {
-            self.fingerprinter.update(item.key.as_str().as_bytes());
+            // Only the name of a folder is in the response, so its keys need not be read.
+            let (name, version_hash) = match self.listing.folder_of(item.key.as_str()) {
+                Some(folder) if folder == self.last_folder => continue,
+                Some(folder) => {
+                    folder.clone_into(&mut self.last_folder);
+                    (folder, 0)
+                }
+                None => (item.key.as_str(), item.version_hash),
+            };
+            self.fingerprinter.update(name.as_bytes());
             self.fingerprinter.update(&[0]);
-            self.fingerprinter.update(&item.version_hash.to_le_bytes());
+            self.fingerprinter.update(&version_hash.to_le_bytes());
+        }
+        if !self.last_folder.is_empty() {
+            self.scan.skip_prefix(&self.last_folder);
         }
         Ok(page)
     }
@@ -168,8 +191,10 @@ impl ListingEncoder {
 
     /// Returns the element for an item, or `None` if it would repeat the previous name.
     fn element(&mut self, item: &KvItem) -> Option<serde_json::Value> {
-        let ListingFormat::Names { separator } = &self.listing.format else { return Some(item.to_json()) };
-        let name = truncate_at_separator(item.key.as_str(), self.listing.prefix.len(), separator.as_deref());
+        if self.listing.format == ListingFormat::Entries {
+            return Some(item.to_json());
+        }
+        let name = self.listing.folder_of(item.key.as_str()).unwrap_or(item.key.as_str());
         if name == self.last_name {
             return None;
         }
@@ -178,8 +203,29 @@ impl ListingEncoder {
     }
 }
 
-/// Cuts a name after the first separator that follows the prefix.
-fn truncate_at_separator<'a>(name: &'a str, prefix_len: usize, separator: Option<&str>) -> &'a str {
-    let end = separator.and_then(|separator| Some(name[prefix_len..].find(separator)? + separator.len()));
-    end.map_or(name, |end| &name[..prefix_len + end])
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Node;
+
+    #[tokio::test]
+    async fn listing_with_a_separator_reads_one_page_of_each_folder() {
+        let node = Node::test_builder().start().await.expect("the node starts");
+        let large = "x".repeat(20_000);
+        for key in (0..40).map(|number| format!("{}/{number}", number % 2)).chain(["1".into(), "2".into()]) {
+            node.set(&key, large.as_str()).await.expect("set");
+        }
+        let reader = ScopedReader::unrestricted(&node);
+        let format = ListingFormat::Names { separator: Some("/".to_owned()) };
+        let listing = KeyListing::new(&reader, String::new(), format);
+        let summary = listing.summarize(&reader).await.expect("a listing");
+        assert_eq!(summary.body.expect("a small body"), br#"["0/","1","1/","2"]"#);
+        let mut pass = listing.start_pass(&reader);
+        let mut page_count = 0;
+        while !pass.is_done() {
+            pass.next_page().await.expect("a page");
+            page_count += 1;
+        }
+        assert_eq!(page_count, 3);
+    }
 }

@@ -7,6 +7,7 @@ use crate::runtime::budget::Reservation;
 use rumormill_agent::keys::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 use rumormill_api::stopped::Stopped;
+use std::mem;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot. On a leaf, a page fails
 /// unless the keys are still mirrored.
@@ -43,6 +44,13 @@ impl KeyScan {
     /// Skips all keys up to and including `key`.
     pub(crate) fn after(self, key: String) -> Self {
         Self { cursor: Some(key), ..self }
+    }
+
+    /// Skips the remaining keys that start with `prefix`, except any that continue with the greatest character.
+    pub(crate) fn skip_prefix(&mut self, prefix: &str) {
+        if let Some(cursor) = &mut self.cursor {
+            *cursor = format!("{prefix}{}", char::MAX).max(mem::take(cursor));
+        }
     }
 
     /// Ends the scan with the key at which it has returned `limit` entries.

@@ -30,7 +30,7 @@ pub use purge::{PurgeKey, PurgePrefix};
 pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
 pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, save};
-pub use write_key::WriteKey;
+pub use write_key::{WriteKey, WriteKeys};
 
 macro_rules! list_requests {
     ($($name:ident,)*) => {
@@ -51,6 +51,7 @@ macro_rules! list_requests {
 
 list_requests! {
     WriteKey,
+    WriteKeys,
     ConfirmedWrite,
     RollBackKey,
     RollBackPrefix,

@@ -19,12 +19,11 @@ use axum::extract::{FromRequestParts, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use futures_util::future::join_all;
 use rumormill_agent::keys::convert::Entry;
 use rumormill_agent::keys::write::{
     ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
 };
-use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
+use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey, WriteKeys};
 use rumormill_api::restores::{
     AS_WRITTEN_HEADER, BATCH_REGISTERS_MAX, BatchResults, RegisterBatch, RestoredRegister,
 };
@@ -266,21 +265,25 @@ async fn restore_registers(
             "a request can have at most {BATCH_REGISTERS_MAX} registers; split it"
         )));
     }
-    let writes = registers.into_iter().map(|register| restore_register(&node, register));
     let mut results = BatchResults::default();
-    results.errors =
-        join_all(writes).await.into_iter().map(|result| result.err().map(Failure::into_problem)).collect();
+    let mut writes = Vec::new();
+    for register in registers {
+        let parsed = parse_register(register).map(|write| writes.push(write));
+        results.errors.push(parsed.err().map(Failure::into_problem));
+    }
+    let written = node.request(WriteKeys(writes)).await?;
+    for (error, result) in results.errors.iter_mut().filter(|error| error.is_none()).zip(written) {
+        *error = result.err().map(|error| Failure::from(error).into_problem());
+    }
     Ok(Json(results))
 }
 
-async fn restore_register(node: &NodeHandle, register: RestoredRegister) -> Result<(), Failure> {
+fn parse_register(register: RestoredRegister) -> Result<WriteKey, Failure> {
     let mut body = SetBody::new(register.value);
     body.ttl_ms = register.ttl_ms;
     body.binary = register.binary;
     let condition = register.version.map_or(Condition::Absent, |version| Condition::OneOf(vec![version]));
-    let query = WriteQuery { durable: None, acks: None };
-    write_and_wait(node, &register.key, parse_write(body, true)?, condition, query).await?;
-    Ok(())
+    Ok(WriteKey { key: register.key, change: parse_write(body, true)?, condition })
 }
 
 /// Deletes a key of any kind.

@@ -11,8 +11,10 @@ use rumormill_agent::fleet::ChunkHash;
 use rumormill_agent::keys::write::{
     ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
 };
-use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey};
+use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey, WriteKeys};
+use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
+use rumormill_api::restores::RestoredRegister;
 use rumormill_core::Duration;
 use rumormill_core::store::Value;
 use std::cell::{Cell, RefCell};
@@ -58,11 +60,19 @@ pub(crate) struct RestoreRun {
     pub(crate) round_trip: Duration,
     /// The number of writes after which the client is interrupted.
     pub(crate) writes_max: usize,
+    /// Whether registers are written in batches, which ignore `round_trip` and `writes_max`.
+    pub(crate) is_batched: bool,
 }
 
 impl Default for RestoreRun {
     fn default() -> Self {
-        Self { overwrites: false, is_import: false, round_trip: Duration::ZERO, writes_max: usize::MAX }
+        Self {
+            overwrites: false,
+            is_import: false,
+            round_trip: Duration::ZERO,
+            writes_max: usize::MAX,
+            is_batched: false,
+        }
     }
 }
 
@@ -100,6 +110,15 @@ impl Cluster {
 
 pub(crate) fn parse_backup(text: &str) -> Backup {
     Backup::parse(text, chunk).expect("every backup is well-formed")
+}
+
+fn set_register(value: &Json, is_binary: bool, ttl_ms: Option<u64>) -> Result<ValidatedChange, ChangeError> {
+    let value = if is_binary {
+        Value::bytes(&parse_byte_list(value).expect("a list of bytes"))?
+    } else {
+        to_store_value_as_written(value)?
+    };
+    ValidatedChange::set(value, ttl_ms.map(time::Duration::from_millis))
 }
 
 impl SimTarget<'_> {
@@ -199,13 +218,7 @@ impl RestoreTarget for SimTarget<'_> {
             }
             RestoreStep::Delete(condition) => (ValidatedChange::Delete, condition),
             RestoreStep::Set { value, is_binary, ttl_ms, condition } => {
-                let value = if is_binary {
-                    Value::bytes(&parse_byte_list(&value).expect("a list of bytes"))
-                        .map_err(ChangeError::from)?
-                } else {
-                    to_store_value_as_written(&value)?
-                };
-                (ValidatedChange::set(value, ttl_ms.map(time::Duration::from_millis))?, condition)
+                (set_register(&value, is_binary, ttl_ms)?, condition)
             }
             RestoreStep::PutAll { values, condition } => (
                 ValidatedChange::PutAll(
@@ -223,6 +236,26 @@ impl RestoreTarget for SimTarget<'_> {
             }
         };
         self.write(key, change, condition)
+    }
+
+    fn has_listing(&self) -> bool {
+        self.run.is_batched
+    }
+
+    async fn apply_batch(
+        &self,
+        registers: Vec<RestoredRegister>,
+    ) -> Result<Option<Vec<Result<(), RestoreError>>>, RestoreError> {
+        let body = serde_json::to_string(&registers).expect("JSON");
+        assert!(body.len() < BODY_BYTES_MAX, "a batch has {} bytes", body.len());
+        let to_write = |RestoredRegister { key, value, ttl_ms, binary, version, .. }| WriteKey {
+            key,
+            change: set_register(&value, binary, ttl_ms).expect("a backup has valid values"),
+            condition: version.map_or(Condition::Absent, |version| Condition::OneOf(vec![version])),
+        };
+        let writes = WriteKeys(registers.into_iter().map(to_write).collect());
+        let results = self.cluster.borrow_mut().request(self.node, writes).ok_or(RestoreError::Ended)??;
+        Ok(Some(results.into_iter().map(|result| Ok(result?)).collect()))
     }
 
     fn on_key_finished(&self, key: &str, refusal: Option<RestoreError>) {

@@ -6,8 +6,9 @@ use rumormill_agent::request::{AcceptDataLoss, Drain, Forget, Leave, RequestKind
 use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Status, Tags};
 
-/// The requests that the swarms of chunks and of leaves send.
-pub(crate) const OF_OTHER_SWARMS: [RequestKind; 6] = [
+/// The requests that the swarms of backups, of chunks and of leaves send.
+pub(crate) const OF_OTHER_SWARMS: [RequestKind; 7] = [
+    RequestKind::WriteKeys,
     RequestKind::ResumeStall,
     RequestKind::UploadChunks,
     RequestKind::GrantLeaf,
@@ -65,7 +66,8 @@ impl Operator {
             }
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
-            RequestKind::UploadChunks
+            RequestKind::WriteKeys
+            | RequestKind::UploadChunks
             | RequestKind::ResumeStall
             | RequestKind::DismissHold
             | RequestKind::GrantLeaf

@@ -111,7 +111,7 @@ fn converge(cluster: &mut Cluster) {
 
 fn restore_and_compare(backup: &Backup, source: &Cluster, target: &mut Cluster, overwrites: bool) {
     let report = target
-        .restore(0, backup, RestoreRun { overwrites, ..RestoreRun::default() })
+        .restore(0, backup, RestoreRun { overwrites, is_batched: true, ..RestoreRun::default() })
         .expect("the node is ready");
     assert!(report.refused.is_empty(), "{report:?}");
     assert!(report.differing.is_empty(), "{report:?}");
