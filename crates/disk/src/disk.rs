@@ -148,6 +148,12 @@ impl<M: Medium> Disk<M> {
             return Ok(());
         }
         let mut result = self.write(contacts);
+        // Deletes in the log have freed no space yet, so the reserve can make room for a commit that has just failed.
+        if matches!(result, Err(Failure::Refused(_))) && !self.is_failing && !self.logged.is_empty() {
+            self.file = None;
+            self.is_failing = true;
+            result = self.write(contacts);
+        }
         // The file is sparse, so a commit can need new blocks although deletes have freed pages.
         if matches!(result, Err(Failure::Refused(_))) && self.freed_bytes > 0 {
             self.file = None;
