@@ -100,7 +100,7 @@ impl Component for Lab {
             hook: Hook::new(move |id, name| link.send_message(Msg::TraceHash(id, name))),
             idle_timer: None,
             _key_listener: listen_to_keys(ctx),
-            _leave_listener: reload::save_on_leave(ctx),
+            _leave_listener: reload::save_on_leave(ctx, |lab| lab.sim.save(&lab.url.query)),
         };
         lab.send(commands);
         let props = ctx.props();

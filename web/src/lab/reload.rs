@@ -1,15 +1,17 @@
 //! Keeps the run in the tab's session storage while the page reloads. The run is written once, when the page is left, so it
 //! affects neither the address nor the browser's history.
 
-use super::component::Lab;
 use super::model::saved_run::SavedRun;
 use crate::browser::{Listener, page};
-use yew::Context;
+use yew::{Component, Context};
 
 const STORAGE_KEY: &str = "rumormill.run";
 
 /// Saves the run when the page is left. An embedded dashboard saves nothing, because all frames of a tab share the storage.
-pub(super) fn save_on_leave(ctx: &Context<Lab>) -> Option<Listener> {
+pub(super) fn save_on_leave<C: Component>(
+    ctx: &Context<C>,
+    encode: fn(&C) -> Option<String>,
+) -> Option<Listener> {
     if page::is_embedded() {
         return None;
     }
@@ -18,7 +20,7 @@ pub(super) fn save_on_leave(ctx: &Context<Lab>) -> Option<Listener> {
         let Some(lab) = link.get_component() else { return };
         // A page that the browser restored from its cache has saved an earlier run.
         page::take_from_tab(STORAGE_KEY);
-        if let Some(text) = lab.sim.save(&lab.url.query) {
+        if let Some(text) = encode(&lab) {
             page::store_in_tab(STORAGE_KEY, &text);
         }
     }))

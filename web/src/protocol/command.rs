@@ -104,7 +104,7 @@ pub enum SimCommand {
         run: u32,
         /// The cluster to simulate: its nodes, gossip settings, network settings and random seed. The
         /// scenario's actions are not serialised.
-        #[serde(with = "bare")]
+        #[serde(with = "super::bare")]
         scenario: Box<Scenario>,
         /// The operations to apply, each with its simulated time in microseconds. They are used instead of
         /// the actions in `scenario`.
@@ -139,7 +139,7 @@ pub enum SimCommand {
     Rerun {
         /// The cluster to simulate: its nodes, gossip settings, network settings and random seed. The
         /// scenario's actions are not serialised.
-        #[serde(with = "bare")]
+        #[serde(with = "super::bare")]
         scenario: Box<Scenario>,
         /// The operations to apply, each with its simulated time in microseconds.
         script: Vec<TimedOperation>,
@@ -263,55 +263,4 @@ pub fn respond(bytes: &[u8], execute: impl FnOnce(Request) -> Report) -> Vec<u8>
 /// Decodes a command or report.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     postcard::from_bytes(bytes).map_err(|error| error.to_string())
-}
-
-/// Serialises a scenario without its actions. Actions contain JSON values, which postcard does not support,
-/// and the code to decode them would make the worker's binary considerably larger.
-pub(super) mod bare {
-    use rumormill_sim::Scenario;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    pub(crate) fn serialize<S: Serializer>(scenario: &Scenario, to: S) -> Result<S::Ok, S::Error> {
-        let Scenario {
-            name,
-            seed,
-            nodes,
-            names,
-            tuning,
-            interest,
-            first_round,
-            limits,
-            ahead,
-            network,
-            start,
-            until_us,
-            ..
-        } = scenario;
-        ((name, seed, nodes, names, tuning, limits, ahead), (interest, first_round, network, start, until_us))
-            .serialize(to)
-    }
-
-    pub(crate) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Box<Scenario>, D::Error> {
-        let mut scenario = Box::<Scenario>::default();
-        let Scenario {
-            name,
-            seed,
-            nodes,
-            names,
-            tuning,
-            interest,
-            first_round,
-            limits,
-            ahead,
-            network,
-            start,
-            until_us,
-            ..
-        } = &mut *scenario;
-        (
-            (*name, *seed, *nodes, *names, *tuning, *limits, *ahead),
-            (*interest, *first_round, *network, *start, *until_us),
-        ) = Deserialize::deserialize(from)?;
-        Ok(scenario)
-    }
 }

@@ -8,6 +8,7 @@ pub mod paths;
 pub mod event_text;
 pub mod recording_summary;
 pub mod series;
+mod bare;
 mod command;
 mod point;
 

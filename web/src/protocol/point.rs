@@ -13,7 +13,7 @@ pub enum Point {
     /// The run on the simulator's screen, and the selected write.
     Sweep {
         /// The cluster at the start, without actions.
-        #[serde(with = "super::command::bare")]
+        #[serde(with = "super::bare")]
         scenario: Box<Scenario>,
         script: Vec<TimedOperation>,
         write: Write,

@@ -2,7 +2,7 @@
 
 use super::parser::BackupKey;
 use super::plan::{BATCH_BYTES_MAX, KeyPlan, RestoreOutcome, RestoreStep, plan_key};
-use super::restore::{ErrorEffect, RestoreOptions, RestoreTarget};
+use super::target::{ErrorEffect, RestoreOptions, RestoreTarget};
 use crate::keys::write::Condition;
 use rumormill_api::restores::{BATCH_REGISTERS_MAX, RestoredRegister};
 use std::iter::from_fn;

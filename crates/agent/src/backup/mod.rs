@@ -11,11 +11,13 @@ mod writer;
 mod parser;
 mod plan;
 mod leaves;
+mod target;
 mod batch;
 mod restore;
 
 pub use line::{BackupLine, StoredEntry, array_elements};
 pub use parser::{Backup, BackupKey, MalformedBackup, describe_json_error};
 pub use plan::{KeyRefusal, RestoreOutcome, RestoreStep};
-pub use restore::{ErrorEffect, Interrupted, RestoreOptions, RestoreReport, RestoreTarget, restore};
+pub use restore::{Interrupted, RestoreReport, restore};
+pub use target::{ErrorEffect, RestoreOptions, RestoreTarget};
 pub use writer::{BackupOptions, BackupSource, BackupSummary, encode_store, write_backup};

@@ -11,6 +11,7 @@ pub mod loading;
 pub mod presets;
 mod large_run;
 pub mod saved_run;
+mod saving;
 mod theory;
 mod zones;
 pub mod state;
