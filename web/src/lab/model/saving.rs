@@ -72,6 +72,7 @@ mod tests {
     use crate::lab::model::action::Action;
     use crate::lab::model::state::tests::{Pair, link};
     use crate::protocol::Operation;
+    use crate::setup::Setup;
     use crate::setup::{Edit, Field};
     use crate::viewer::model::action::ViewAction;
     use rumormill_core::Strategy;
