@@ -462,6 +462,9 @@ pub struct EngineConfig {
     pub first_round: FirstRound,
     /// Whether a node that starts without data waits for its cluster. By default it does not.
     pub seed_policy: SeedPolicy,
+    /// Whether writes were lost from the state with which the engine starts, as after damage to a file. Without a peer, the node then
+    /// becomes [incomplete](crate::engine::SyncState::Incomplete) instead of synced.
+    pub has_lost_writes: bool,
     /// The time without progress after which a syncing node becomes ready but
     /// [incomplete](crate::engine::SyncState::Incomplete). Defaults to 120 s.
     pub sync_timeout: Duration,
@@ -511,6 +514,7 @@ impl EngineConfig {
             tuning: Tuning::default(),
             first_round: FirstRound::default(),
             seed_policy: SeedPolicy::default(),
+            has_lost_writes: false,
             sync_timeout: Duration::from_secs(120),
             zone_tag: String::new(),
             crash_detection: CrashDetection::default(),

@@ -139,6 +139,7 @@ pub(crate) struct FirstSync {
     deadline: Option<Instant>,
     timeout: Duration,
     seed_policy: SeedPolicy,
+    has_lost_writes: bool,
     /// Whether the node has been synced with a peer, in this generation or an earlier one, or has accepted a loss.
     pub(crate) has_synchronised: bool,
     /// Set once a seed has reported that it does not wait for a seed of its own.
@@ -171,6 +172,7 @@ impl FirstSync {
             deadline: Some(now + ALONE_MIN),
             timeout: config.sync_timeout,
             seed_policy: config.seed_policy,
+            has_lost_writes: config.has_lost_writes,
             has_synchronised: has_data,
             has_unblocked_seed: false,
             own_write_count: 0,
@@ -385,12 +387,13 @@ impl FirstSync {
         if self.awaits_seed(facts.seeds) {
             return (Starting, None);
         }
+        let lacks_writes = facts.has_deficit || self.has_lost_writes;
         let needed = if facts.is_alone { ComparedPeerKind::Leaving } else { ComparedPeerKind::Staying };
         let (state, until, next) = match self.status.progressed_at {
             None => {
                 let wait =
                     if facts.is_joining || !facts.is_alone { FIRST_CONTACT_TIMEOUT } else { ALONE_MIN };
-                (Starting, self.started_at + wait, if facts.has_deficit { Incomplete } else { Synced })
+                (Starting, self.started_at + wait, if lacks_writes { Incomplete } else { Synced })
             }
             Some(at)
                 if facts.has_deficit
@@ -400,11 +403,7 @@ impl FirstSync {
             {
                 // A node that could have started alone is no worse off for a peer that it has lost again.
                 let may_run_alone = self.has_synchronised && self.seed_policy != SeedPolicy::Optional;
-                (
-                    Syncing,
-                    at + self.timeout,
-                    if may_run_alone && !facts.has_deficit { Synced } else { Incomplete },
-                )
+                (Syncing, at + self.timeout, if may_run_alone && !lacks_writes { Synced } else { Incomplete })
             }
             Some(_)
                 if self.has_synced_source

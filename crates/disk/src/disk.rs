@@ -148,21 +148,8 @@ impl<M: Medium> Disk<M> {
             return Ok(());
         }
         let mut result = self.write(contacts);
-        // Deletes in the log have freed no space yet, so the reserve can make room for a commit that has just failed.
-        if matches!(result, Err(Failure::Refused(_))) && !self.is_failing && !self.logged.is_empty() {
-            self.file = None;
-            self.is_failing = true;
+        if matches!(result, Err(Failure::Refused(_))) && self.make_room() {
             result = self.write(contacts);
-        }
-        // The file is sparse, so a commit can need new blocks although deletes have freed pages.
-        if matches!(result, Err(Failure::Refused(_))) && self.freed_bytes > 0 {
-            self.file = None;
-            self.medium.release_space();
-            let compacted = self.compact();
-            self.medium.reserve_space();
-            if compacted.is_ok() {
-                result = self.write(contacts);
-            }
         }
         self.is_failing = matches!(result, Err(Failure::Refused(_)));
         let why = match result {
@@ -192,11 +179,16 @@ impl<M: Medium> Disk<M> {
 
     /// Returns the saved store, and a description of the damage to the log.
     fn read(&mut self, writer: Writer, limits: Limits) -> Result<(Store, Option<String>), Failure> {
+        let is_new = self.medium.open(FileKind::State)?.len()? == 0;
         let file = self.open_file()?;
         let reference = file.log()?;
         let applied_id = file.applied_log()?;
         let log = self.medium.open(FileKind::Log)?;
-        let Replay { records, damage } = replay(&log, reference.map(|log| log.id), applied_id)?;
+        let Replay { records, mut damage } = replay(&log, reference.map(|log| log.id), applied_id)?;
+        // The log is allocated after the state file has been created, so even an erased log shows that there was one.
+        if is_new && log.len()? > 0 {
+            damage = Some("the state file is missing or empty".to_owned());
+        }
         if let Some(why) = &damage
             && reference.is_some_and(|log| log.is_partly_applied)
         {
@@ -231,7 +223,7 @@ impl<M: Medium> Disk<M> {
 
     /// Appends the pending records to the log. Returns `false` if they need a checkpoint.
     fn append(&mut self) -> bool {
-        self.log.take_if(|log| !log.is_whole() || !self.medium.is_in_place(FileKind::Log));
+        self.drop_unusable_log();
         let Some(log) = &mut self.log else { return false };
         if !self.medium.is_in_place(FileKind::State) {
             return false;
@@ -273,10 +265,13 @@ impl<M: Medium> Disk<M> {
     }
 
     fn take_log(&mut self) -> Option<Log<M::File>> {
-        match self.log.take() {
-            Some(log) if log.is_whole() && self.medium.is_in_place(FileKind::Log) => Some(log),
-            _ => Log::open(self.medium.open(FileKind::Log).ok()?).ok(),
-        }
+        self.drop_unusable_log();
+        self.log.take().or_else(|| Log::open(self.medium.open(FileKind::Log).ok()?).ok())
+    }
+
+    /// Closes the log if its file was truncated, removed or replaced.
+    fn drop_unusable_log(&mut self) {
+        self.log.take_if(|log| !log.is_whole() || !self.medium.is_in_place(FileKind::Log));
     }
 
     /// Commits the logged and the pending records to the state file, which `next_log` then continues.
@@ -316,6 +311,22 @@ impl<M: Medium> Disk<M> {
         result?;
         self.logged.clear();
         Ok(())
+    }
+
+    /// Prepares the retry of a checkpoint that the disk has refused. Returns `false` if a retry would have no more room.
+    fn make_room(&mut self) -> bool {
+        self.file = None;
+        // Deletes in the log have freed no space yet. The retry can apply them in the reserved space.
+        let gains_reserve = !self.is_failing && !self.logged.is_empty();
+        self.is_failing |= gains_reserve;
+        if self.freed_bytes == 0 {
+            return gains_reserve;
+        }
+        // The file is sparse, so a commit can need new blocks although deletes have freed pages.
+        self.medium.release_space();
+        let is_compacted = self.compact().is_ok();
+        self.medium.reserve_space();
+        is_compacted || gains_reserve
     }
 
     /// Returns the file's unused pages to the file system. The file is closed if that fails.

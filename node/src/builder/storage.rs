@@ -29,6 +29,8 @@ pub(super) struct Storage {
     pub(super) recovered: Recovered,
     /// The addresses through which the node can rejoin its cluster.
     pub(super) rejoin_addresses: Vec<Address>,
+    /// Whether a damaged file was quarantined.
+    pub(super) has_lost_writes: bool,
     /// `None` if the node has no data directory.
     pub(super) files: Option<DataFiles>,
 }
@@ -56,7 +58,7 @@ impl Storage {
     pub(super) fn in_memory(writer: Writer, settings: HistorySettings, clock: Clock) -> Self {
         let store = Store::new(writer.node, writer.generation);
         let recovered = Recovered::in_memory(store, settings, clock.now());
-        Self { recovered, rejoin_addresses: Vec::new(), files: None }
+        Self { recovered, rejoin_addresses: Vec::new(), has_lost_writes: false, files: None }
     }
 }
 
@@ -79,7 +81,8 @@ impl NodeBuilder {
             (false, None) => StoredIdentity::TakeName,
         };
         let cluster = if self.leaf.is_some() { LEAF_CLUSTER } else { cluster };
-        let (store, rejoin_addresses, disk) = open_disk(folder, cluster, writer, identity).await?;
+        let Opened { store, contacts, disk, set_aside } =
+            open_disk(folder, cluster, writer, identity).await?;
         let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
         let files = directory.clone();
         let opened = spawn_blocking(move || Recovered::open(store, files, settings, clock.now()));
@@ -90,7 +93,9 @@ impl NodeBuilder {
             })?;
         Ok(Storage {
             recovered,
-            rejoin_addresses,
+            rejoin_addresses: contacts,
+            // A leaf copies its keys from its hub again.
+            has_lost_writes: set_aside.is_some() && self.leaf.is_none(),
             files: Some(DataFiles { disk: Box::new(disk), directory, savers }),
         })
     }
@@ -109,13 +114,13 @@ impl NodeBuilder {
     }
 }
 
-/// Opens the data directory, and returns the store, the rejoin addresses and the disk.
+/// Opens the data directory, and logs any damage.
 async fn open_disk(
     folder: PathBuf,
     cluster: &str,
     writer: Writer,
     identity: StoredIdentity,
-) -> Result<(Store, Vec<Address>, Disk<LockedDirectory>), StartError> {
+) -> Result<Opened<LockedDirectory>, StartError> {
     let path = folder.clone();
     let is_leaf = cluster == LEAF_CLUSTER;
     let cluster = cluster.to_owned();
@@ -163,17 +168,18 @@ async fn open_disk(
         }
     };
     let opened = spawn_blocking(open).await.expect("the storage code does not panic");
-    let Opened { disk, store, contacts, set_aside } = opened.map_err(|source| match source {
+    let opened = opened.map_err(|source| match source {
         OpenError::Foreign { cluster, .. } if is_leaf || cluster == LEAF_CLUSTER => {
             StartError::ForeignLeafData(folder.clone())
         }
         source => StartError::Disk { folder: folder.clone(), source },
     })?;
-    if let Some(damaged) = set_aside {
-        let remainder = if store.is_empty() { "an empty store" } else { "the data from before the damage" };
-        error!(folder = %folder.display(), "the saved data is damaged, and only peers can restore the lost writes; starting with {remainder}: {damaged}");
+    if let Some(damaged) = &opened.set_aside {
+        let remainder =
+            if opened.store.is_empty() { "an empty store" } else { "the data from before the damage" };
+        error!(folder = %folder.display(), "the saved data is damaged, and only peers or a backup can restore the lost writes; starting with {remainder}: {damaged}");
     }
-    Ok((store, contacts, disk))
+    Ok(opened)
 }
 
 fn default_history_bytes_max() -> u64 {

@@ -84,8 +84,18 @@ fn log_without_its_state_file_is_reported() {
         medium.revive();
         medium.replace(FileKind::State, older);
         let damaged = open(medium, "a", 3).expect("open the disk").set_aside.expect("commits are lost");
-        assert!(damaged.why.contains("missing or was replaced"), "{damaged}");
+        let cause = if is_older_copy { "missing or was replaced" } else { "missing or empty" };
+        assert!(damaged.why.contains(cause), "{damaged}");
     }
+}
+
+#[test]
+fn missing_state_file_is_reported_once_after_a_clean_stop() {
+    let medium = killed_after(2);
+    drop(open(medium.clone(), "a", 2).expect("open the disk"));
+    medium.replace(FileKind::State, Vec::new());
+    assert!(open(medium.clone(), "a", 3).expect("open the disk").set_aside.is_some());
+    assert_eq!(open(medium, "a", 4).expect("open the disk").set_aside, None);
 }
 
 #[test]

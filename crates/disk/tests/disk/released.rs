@@ -7,7 +7,8 @@ use rumormill_core::store::{Entry, Limits, Reading};
 use rumormill_disk::{Disk, LockedDirectory, Opened};
 use std::fs::{self, File};
 use std::io::read_to_string;
-use std::path::Path;
+use std::iter;
+use std::path::{Path, PathBuf};
 
 /// An entry's key, a description of its value, and its expiry time.
 type Row = (String, String, Option<Instant>);
@@ -38,21 +39,27 @@ fn expiring(key: &str, value: &str, expires_us: u64) -> Row {
     (key.to_owned(), value.to_owned(), Some(Instant::from_micros(expires_us)))
 }
 
-/// Returns a reader for a compressed file in `tests/released/`.
-fn unpack(file: &str) -> GzDecoder<File> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released").join(file);
-    GzDecoder::new(File::open(path).expect("the fixture exists"))
+fn fixture(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released").join(file)
 }
 
-/// Opens a copy of the database in a directory of `tests/released/`.
+/// Returns a reader for a compressed file in `tests/released/`.
+fn unpack(file: &str) -> GzDecoder<File> {
+    GzDecoder::new(File::open(fixture(file)).expect("the fixture exists"))
+}
+
+/// Opens a copy of the database and of its log, if it has one, in a directory of `tests/released/`.
 fn open_released(directory: &str, cluster: &str, node: &str) -> Opened<LockedDirectory> {
     let name = format!("released-{}", directory.replace('/', "-"));
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&path);
     fs::create_dir_all(&path).expect("failed to create the directory");
-    let mut packed = unpack(&format!("{directory}/state.redb.gz"));
-    let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
-    std::io::copy(&mut packed, &mut file).expect("failed to unpack the data file");
+    let has_log = fixture(&format!("{directory}/state.wal.gz")).exists();
+    for name in iter::once("state.redb").chain(has_log.then_some("state.wal")) {
+        let mut packed = unpack(&format!("{directory}/{name}.gz"));
+        let mut file = File::create(path.join(name)).expect("failed to create the data file");
+        std::io::copy(&mut packed, &mut file).expect("failed to unpack the data file");
+    }
 
     let folder = LockedDirectory::take(&path).expect("the directory is not locked");
     let writer = writer(node, 4_000_000_000_000);
@@ -231,4 +238,13 @@ fn library_node_of_0_7_0_keeps_its_rate_counts_and_shared_value() {
 #[test]
 fn node_of_0_7_0_keeps_its_spare_places() {
     assert_has_listed_contents("0.7.0/spare-places", "rumormill", "keeper");
+}
+
+#[test]
+fn killed_node_of_0_8_0_keeps_the_commits_in_its_log() {
+    let opened = open_released("0.8.0/log", "rumormill", "keeper");
+    assert_eq!(opened.set_aside, None);
+    let expected =
+        [permanent("added", "\"2\""), permanent("kept", "\"1\""), permanent("replaced", "\"new\"")];
+    assert_eq!(opened.store.iter().map(words).collect::<Vec<_>>(), expected);
 }

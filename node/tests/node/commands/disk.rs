@@ -237,6 +237,23 @@ fn removed_state_file_is_rewritten() {
 }
 
 #[test]
+fn node_that_has_lost_writes_is_incomplete_until_the_loss_is_accepted() {
+    let data = data_directory("lost");
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
+    for key in ["one", "two", "three"] {
+        node.request(&["set", key, "1"]);
+    }
+    kill(node.running.0.id());
+    drop(node);
+    std::fs::remove_file(data.join("state.wal")).expect("the path exists");
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
+    let sync_state = || node.request(&["status"])["sync"]["state"].clone();
+    until("the end of the first sync", || (sync_state() == "incomplete").then_some(()));
+    node.request(&["accept-loss"]);
+    assert_eq!(sync_state(), "synced");
+}
+
+#[test]
 fn binary_value_survives_backup_and_restore() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
     let new = Process::start("new", "127.0.0.1:0", &[]);
