@@ -113,6 +113,13 @@ pub fn is_in_part(key: &str, part: &str) -> bool {
     }
 }
 
+/// Sorts prefixes, and removes those that start with another.
+#[doc(hidden)]
+pub fn sort_and_remove_nested<T: AsRef<str> + Ord>(prefixes: &mut Vec<T>) {
+    prefixes.sort_unstable();
+    prefixes.dedup_by(|later, kept| later.as_ref().starts_with(kept.as_ref()));
+}
+
 /// Returns the longest prefix of both strings.
 #[doc(hidden)]
 pub fn common_prefix<'a>(left: &'a str, right: &str) -> &'a str {

@@ -4,6 +4,7 @@ use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::keys::convert::{self, Entry};
 use rumormill_agent::keys::reserved::{is_listed, is_watched, is_within_watch};
+use rumormill_api::prefix::sort_and_remove_nested;
 use rumormill_api::prefix::{END_OF_KEY, is_in_part};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
@@ -39,8 +40,7 @@ impl KeySelection {
                 prefixes.extend(parts.iter().filter(|part| is_within_watch(part, selected)).cloned());
             }
         }
-        prefixes.sort_unstable();
-        prefixes.dedup_by(|later, kept| later.starts_with(&*kept));
+        sort_and_remove_nested(&mut prefixes);
         Self { prefixes: prefixes.into(), ..self }
     }
 

@@ -1,6 +1,7 @@
 //! The scope of an access token: the keys that it may read and write.
 
 use crate::prefix::Prefix;
+use crate::prefix::sort_and_remove_nested;
 use rumormill_core::store::{KEY_BYTES_MAX, RESERVED_PREFIX};
 use std::fmt;
 use std::sync::Arc;
@@ -59,8 +60,7 @@ impl Scope {
                 return Err(InvalidScope::Reserved(prefix.clone()));
             }
         }
-        prefixes.sort();
-        prefixes.dedup_by(|later, earlier| later.starts_with(earlier.as_str()));
+        sort_and_remove_nested(&mut prefixes);
         if prefixes.len() > PREFIXES_MAX || prefixes.iter().map(String::len).sum::<usize>() > SCOPE_BYTES_MAX
         {
             return Err(InvalidScope::TooLarge);

@@ -4,7 +4,7 @@
 //! missing keys and members, which would otherwise look like deletions.
 
 use crate::args::TargetNode;
-use crate::support::connect::{client, explain_client_error};
+use crate::support::connect::{client, explain_client_error, has_problem_type};
 use rumormill_api::exact::{EntryView, WatchEvent};
 use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;
@@ -13,8 +13,12 @@ use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
+
+/// Time after which a watch of forbidden keys is retried. A leaf's grant can change.
+const FORBIDDEN_PAUSE: Duration = Duration::from_secs(5);
 
 /// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
@@ -22,6 +26,8 @@ pub(crate) struct KeyMirror {
     keys: BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>,
     /// The included prefixes, if the token's scope or a leaf's grant omits a part of the watched one.
     limited_to: Option<Vec<String>>,
+    /// The node's reason, if it includes no keys.
+    pub(crate) refusal: Option<String>,
 }
 
 impl KeyMirror {
@@ -87,7 +93,7 @@ pub(crate) async fn watch_keys(
         match (event, &mut snapshot) {
             (None, _) => {
                 let limited_to = stream.limited_to().map(<[String]>::to_vec);
-                snapshot = Some(KeyMirror { keys: BTreeMap::new(), limited_to });
+                snapshot = Some(KeyMirror { limited_to, ..KeyMirror::default() });
             }
             (Some(event), Some(snapshot)) => snapshot.apply(KeyUpdate::Change(event)),
             (Some(event), None) => emit(KeyUpdate::Change(event)),
@@ -99,6 +105,25 @@ pub(crate) async fn watch_keys(
     };
     let error = watch_events(&path, only, target, on_event).await;
     if prefix.is_empty() { error } else { error.context(format!("failed to watch the prefix '{prefix}'")) }
+}
+
+/// Like [`watch_keys`], but emits a mirror that includes no keys while the token's scope or a leaf's grant forbids them all.
+pub(crate) async fn watch_permitted_keys(
+    prefix: &str,
+    only: &[String],
+    target: &TargetNode,
+    mut emit: impl FnMut(KeyUpdate),
+) -> anyhow::Error {
+    loop {
+        let error = watch_keys(prefix, only, target, &mut emit).await;
+        let is_forbidden = |error| has_problem_type(error, "scope") || has_problem_type(error, "leaf");
+        if !error.downcast_ref().is_some_and(is_forbidden) {
+            return error;
+        }
+        let refusal = error.downcast_ref::<ClientError>().map(ToString::to_string);
+        emit(KeyUpdate::Snapshot(KeyMirror { keys: BTreeMap::new(), limited_to: Some(Vec::new()), refusal }));
+        sleep(FORBIDDEN_PAUSE).await;
+    }
 }
 
 /// Watches `watch/{path}`, a stream in which every event is a complete value, and passes each value to

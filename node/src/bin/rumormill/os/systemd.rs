@@ -22,11 +22,10 @@ fn notify(message: &str) {
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
-    let address = match socket.as_encoded_bytes().strip_prefix(b"@") {
-        #[cfg(target_os = "linux")]
-        Some(name) => SocketAddr::from_abstract_name(name),
-        _ => SocketAddr::from_pathname(&socket),
-    };
+    let address = SocketAddr::from_pathname(&socket);
+    #[cfg(target_os = "linux")]
+    let address =
+        socket.as_encoded_bytes().strip_prefix(b"@").map_or(address, SocketAddr::from_abstract_name);
     let sent =
         address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address));
     if let Err(error) = sent {

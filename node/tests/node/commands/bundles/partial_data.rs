@@ -49,6 +49,27 @@ fn forbidden_key_fails_a_template_whichever_watch_loads_it() {
 }
 
 #[test]
+fn running_render_recovers_from_a_value_that_names_a_forbidden_key() {
+    let fixture = machine("forbidden-name");
+    fixture.run("rumormill set app/1 one; rumormill set app/2 two; rumormill set app/name app/1");
+    fixture.write("t.j2", "{{ key(key('app/name')) }}");
+    let _render = fixture.spawn("exec rumormill render t.j2 file --token $(rumormill token --prefix app/)");
+    fixture.holds("file", "one");
+    fixture.run("rumormill set app/name ap/2");
+    fixture.wait_for_text("log", "reads 'ap/2', which is outside the token's scope");
+    fixture.run("rumormill set app/name app/2");
+    fixture.holds("file", "two");
+}
+
+#[test]
+fn computed_key_with_a_default_causes_no_warning() {
+    let fixture = machine("computed-default");
+    fixture.run("rumormill set app/v/1 A; rumormill set app/v/2 B; rumormill set app/n 2");
+    fixture.write("t.j2", "{{ key('app/v/' ~ key('app/n')) | default('d') }}");
+    assert_eq!(fixture.run("rumormill render t.j2 - 2>&1"), "B");
+}
+
+#[test]
 fn listing_that_exceeds_the_scope_keeps_the_file_unless_the_template_allows_it() {
     let fixture = machine("partial-render");
     fixture.run("rumormill set deny/a one; rumormill set deny/b two");

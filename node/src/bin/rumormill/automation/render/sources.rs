@@ -34,8 +34,6 @@ pub(crate) struct SharedTemplateData {
 pub(super) struct TemplateData {
     /// The loaded keys of each watch.
     mirrors: BTreeMap<Watched, KeyMirror>,
-    /// Whether a watch has failed after a guess, which may have led the template to keys that it must not read.
-    has_stopped_guessing: bool,
     /// The value of a rollout, which takes precedence over the mirrors.
     staged_entry: Option<EntryView>,
     /// The register values that take precedence over the mirrors.
@@ -54,7 +52,6 @@ struct TemplateReads {
     needs_whole_cluster: bool,
     has_read_unloaded_data: bool,
     guesses: Guesses,
-    has_guessed: bool,
 }
 
 impl SharedTemplateData {
@@ -80,10 +77,11 @@ impl TemplateData {
     /// Records a read of `key`, and returns its entry if it exists and is loaded.
     pub(super) fn entry(&mut self, key: &str) -> Option<&EntryView> {
         self.reads.used_keys.keys.insert(key.to_owned());
-        self.reads.has_read_unloaded_data |= !self.is_loaded(&exactly(key));
+        let part = exactly(key);
+        self.reads.has_read_unloaded_data |= !self.is_loaded(&part);
         match &self.staged_entry {
             Some(staged) if staged.key == key => Some(staged),
-            _ => self.pins.entry(key, self.mirror_covering(&exactly(key))?.entry(key)),
+            _ => self.pins.entry(key, self.mirror_covering(&part)?.entry(key)),
         }
     }
 
@@ -104,6 +102,11 @@ impl TemplateData {
         entries
     }
 
+    /// Returns `true` if the output of the current render will be discarded.
+    pub(super) fn has_read_unloaded_data(&self) -> bool {
+        self.reads.has_read_unloaded_data
+    }
+
     /// Returns a guess for a key or a prefix that is not loaded.
     pub(super) fn guess_unless_loaded(&mut self, name: &str, is_key: bool) -> Option<Guess> {
         let is_loaded = if is_key { self.is_loaded(&exactly(name)) } else { self.is_loaded(name) };
@@ -111,10 +114,6 @@ impl TemplateData {
             self.reads.guesses.on_loaded_read(name);
             return None;
         }
-        if self.has_stopped_guessing {
-            return None;
-        }
-        self.reads.has_guessed = true;
         self.reads.guesses.guess(name)
     }
 
@@ -154,7 +153,7 @@ impl TemplateData {
         self.reads.needs_whole_cluster = true;
     }
 
-    /// Returns a used key or prefix of which the node sends nothing. The node would refuse a watch of it, but not a wider one.
+    /// Returns a used key or prefix of which the node sends nothing.
     fn find_forbidden<'a>(&self, used: &'a UsedKeys) -> Option<&'a String> {
         let includes_any =
             |prefix| self.mirror_covering(prefix).is_some_and(|mirror| mirror.includes_any(prefix));
@@ -205,8 +204,6 @@ pub(crate) struct TemplateSources {
     watches: BTreeMap<Watched, AbortHandle>,
     /// The keys and prefixes of the last complete render, and of all attempts since.
     wanted: BTreeSet<String>,
-    /// Whether a guess has contributed to `wanted`.
-    has_guessed: bool,
     watches_cluster: bool,
     /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
     replaced_entry: Option<EntryView>,
@@ -221,7 +218,6 @@ impl TemplateSources {
             pause_switch: PauseSwitch::default(),
             watches: BTreeMap::new(),
             wanted: BTreeSet::new(),
-            has_guessed: false,
             watches_cluster: false,
             replaced_entry: None,
         }
@@ -279,8 +275,7 @@ impl TemplateSources {
         if !reads.has_read_unloaded_data {
             return Some(self.check_access(output, reads));
         }
-        let TemplateReads { used_keys, has_read_cluster, has_guessed, .. } = reads;
-        self.has_guessed |= has_guessed;
+        let TemplateReads { used_keys, has_read_cluster, .. } = reads;
         self.wanted.extend(watched_parts(&used_keys));
         self.set_watches(watch_plan::plan(self.watches.keys().cloned().collect(), &self.wanted));
         if has_read_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
@@ -366,11 +361,6 @@ impl TemplateSources {
                 () = self.data.changed.notified() => return Ok(()),
                 Some(ended) = self.watch_tasks.join_next() => match ended {
                     Err(error) if error.is_cancelled() => {}
-                    Ok(_) if self.has_guessed => {
-                        // If the template really reads the rejected keys, the watch fails again.
-                        self.restart_without_guesses();
-                        return Ok(());
-                    }
                     ended => return Err(ended?),
                 },
             }
@@ -384,30 +374,19 @@ impl TemplateSources {
             return;
         }
         self.wanted = watched_parts(&rendered.used_keys).collect();
-        self.has_guessed = false;
         let is_used = |watched: &&Watched| self.wanted.iter().any(|prefix| watched.covers(prefix));
         self.set_watches(self.watches.keys().filter(is_used).cloned().collect());
-    }
-
-    fn restart_without_guesses(&mut self) {
-        // Dropping the tasks also drops the errors of those that have failed already.
-        self.watch_tasks = JoinSet::new();
-        self.watches.clear();
-        self.watches_cluster = false;
-        self.wanted.clear();
-        self.has_guessed = false;
-        let mut data = self.data.lock();
-        data.mirrors.clear();
-        data.cluster = None;
-        data.has_stopped_guessing = true;
     }
 
     /// Fails a render that has read a forbidden key, or a partial listing that its template does not allow.
     fn check_access<T>(&self, mut output: anyhow::Result<T>, reads: TemplateReads) -> Rendered<T> {
         let data = self.data.lock();
         if let Some(name) = data.find_forbidden(&reads.used_keys) {
+            let refusal = data.mirror_covering(&exactly(name)).and_then(|mirror| mirror.refusal.as_deref());
             output = Err(anyhow!(
-                "a template reads {name:?}, which is outside the token's scope or the leaf's grant; add a prefix for it"
+                "a template reads '{}', which is outside the token's scope or the leaf's grant; {}",
+                name.escape_debug(),
+                refusal.unwrap_or("add a prefix for it")
             ));
         } else if let Some(description) = data.describe_partial_listing(&reads) {
             output = Err(anyhow!(
@@ -434,7 +413,13 @@ impl TemplateSources {
                             data.mirrors.entry(watched.clone()).or_default().apply(update)
                         })
                     };
-                    subscription::watch_keys(watched.common_prefix(), watched.parts(), &target, store).await
+                    subscription::watch_permitted_keys(
+                        watched.common_prefix(),
+                        watched.parts(),
+                        &target,
+                        store,
+                    )
+                    .await
                 };
                 self.watch_tasks.spawn(self.pause_switch.control(watch))
             });

@@ -25,6 +25,7 @@ pub(crate) struct Template {
     name: String,
     source: String,
     bundle: Option<BundleContext>,
+    data: SharedTemplateData,
     reader: Reader,
     warnings: Warnings,
 }
@@ -59,7 +60,7 @@ impl Template {
 
     fn new(name: String, source: String, bundle: Option<BundleContext>, data: &SharedTemplateData) -> Self {
         let reader = reader(&source, data.clone());
-        Self { name, source, bundle, reader, warnings: Warnings::default() }
+        Self { name, source, bundle, data: data.clone(), reader, warnings: Warnings::default() }
     }
 
     /// Fails if the template has a syntax error.
@@ -74,8 +75,10 @@ impl Template {
     pub(crate) fn render_in(&self, process: &mut TemplateProcess) -> anyhow::Result<String> {
         let checks_text = !self.warnings.lock().contains(hints::TEXT_AS_DATA);
         let outcome = self.run(Task::Render { checks_text }, process)?;
+        // A warning about a pass with unloaded data could stem from a guessed value.
+        let is_complete = !self.data.lock().has_read_unloaded_data();
         for message in outcome.warnings {
-            if self.warnings.insert(&message) {
+            if is_complete && self.warnings.insert(&message) {
                 warn!(template = self.name, "{message}");
             }
         }

@@ -1,7 +1,7 @@
 //! Distributes the prefixes that a template reads over a limited number of watches.
 
 use rumormill_agent::keys::reserved::{is_reserved, is_within_watch};
-use rumormill_api::prefix::{END_OF_KEY, common_prefix};
+use rumormill_api::prefix::{END_OF_KEY, common_prefix, sort_and_remove_nested};
 use rumormill_core::store::RESERVED_PREFIX;
 use rumormill_node::client::query_value;
 use std::collections::BTreeSet;
@@ -91,11 +91,9 @@ fn pack(prefixes: &[&str]) -> Vec<Watched> {
     watches
 }
 
-/// Sorts prefixes, and removes those that start with another.
 fn disjoint<'a>(prefixes: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut prefixes: Vec<&str> = prefixes.collect();
-    prefixes.sort_unstable();
-    prefixes.dedup_by(|later, kept| later.starts_with(*kept));
+    sort_and_remove_nested(&mut prefixes);
     prefixes
 }
 
@@ -126,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn growing_template_watches_only_what_it_reads() {
+    fn added_keys_stay_within_the_limit_of_watches_and_load_no_others() {
         let mut watches = Vec::new();
         let mut wanted = BTreeSet::new();
         for added_count in [1; 40].into_iter().chain([100, 3_000]) {
