@@ -36,7 +36,8 @@
       const section = /#\/(learn|cards)|^(card|section)=/.test(run) ? "learn" : "lab";
       const query = run.replace(/^.*#\/(lab|learn|cards)\??/, "");
       const frame = document.createElement("iframe");
-      frame.src = new URL(`index.html?embed#/${section}?${query}`, HERE);
+      // Some hosts redirect `index.html` to an address without the slash and the query.
+      frame.src = new URL(`./?embed#/${section}?${query}`, HERE);
       frame.title = this.textContent.trim() || "Gossip simulation";
       this.shadowRoot.replaceChildren(frame);
       frame.focus();

@@ -4,7 +4,7 @@ const CACHE = `rumormill ${registration.scope}`;
 
 // Files with a content hash in their name are immutable. Trunk omits the hash's leading zeros.
 /** @type {(url: string) => boolean} */
-const isFixed = (url) => /-[0-9a-f]{12}/.test(url);
+const isFixed = (url) => /-[0-9a-f]{12}[^/]*$/.test(new URL(url).pathname);
 
 // Returns the module that a file belongs to, if that module is cached only after its first use.
 /** @type {(url: string) => string | undefined} */
@@ -39,8 +39,12 @@ const keep = (used) => (updating = updating.catch(() => {}).then(() => update(us
 /** @type {(event: FetchEvent) => Promise<Response>} */
 const answer = async ({ request }) => {
   const cache = await caches.open(CACHE);
+  const isPage = request.mode === "navigate" && request.url.startsWith(`${registration.scope}index.html`);
   // A node's responses vary by `origin`, which the page sends when it loads its code but this script does not.
-  const kept = await cache.match(request, { ignoreVary: true, ignoreSearch: request.mode === "navigate" });
+  const kept = await cache.match(isPage ? registration.scope : request, {
+    ignoreVary: true,
+    ignoreSearch: request.mode === "navigate",
+  });
   if (!kept) return fetch(request);
   if (isFixed(request.url)) return kept;
   // Prefer the network, and fall back to the cache.

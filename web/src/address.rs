@@ -125,6 +125,18 @@ impl NodeAddress {
         Ok(address)
     }
 
+    /// Returns the address at which to try a member that this node lists as `advertised`. A node with a certificate serves TLS on
+    /// its usual port, so if this address uses TLS, another machine is expected to do so too.
+    pub fn address_of_peer(&self, advertised: &str) -> String {
+        match Self::parse(advertised, PageOrigin::Plain) {
+            Ok(peer) if self.secure && !peer.is_loopback() => {
+                let port = peer.port.or(Some(scheme_port(peer.secure)));
+                Self { secure: true, port, ..peer }.label()
+            }
+            _ => advertised.to_owned(),
+        }
+    }
+
     /// Returns the URL of the WebSocket endpoint for observers.
     pub fn observe_url(&self) -> String {
         format!("{}://{}/observe", if self.secure { "wss" } else { "ws" }, self.base())

@@ -8,7 +8,7 @@ use crate::{
         modules::{LATEST_LOAD, Module, Outcome},
         page,
     },
-    live::{Link, demo_address, dial::credentials},
+    live::{Link, demo_address, dial::credentials, member::room},
     route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Notice, Tone, menu},
@@ -130,6 +130,8 @@ impl Component for App {
             }
             Msg::Request(Request::DiscardCopies) => self.discard_copies(),
             Msg::Loaded(module, outcome) => return self.on_loaded(module, outcome),
+            // Audience mode replaces the whole page.
+            Msg::Hash(_) if room::token().is_some() => page::reload(),
             Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
             Msg::Unstored => self.warns_no_storage = false,
             Msg::DismissBuild => self.announces_build = false,

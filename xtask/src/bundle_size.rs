@@ -18,7 +18,7 @@ const SECTION_BYTES_MAX: u64 = 950_000;
 const JOBS_BYTES_MAX: u64 = 400_000;
 
 /// Maximum size of the module for the demo.
-const DEMO_BYTES_MAX: u64 = 645_000;
+const DEMO_BYTES_MAX: u64 = 740_000;
 
 /// Maximum size of all files, which the binary embeds.
 const TOTAL_BYTES_MAX: u64 = 2_560_000;

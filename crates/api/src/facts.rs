@@ -1,7 +1,7 @@
 //! A node's record of the writes that it applied, and of the cause of each change.
 
-use rumormill_core::store::FactRecord;
-use rumormill_core::{NodeId, Writer};
+use rumormill_core::store::{Fact, FactRecord};
+use rumormill_core::{Kind, NodeId, Writer};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
@@ -60,6 +60,20 @@ impl ArrivalRequest {
 pub struct WriteId {
     pub writer: Writer,
     pub sequence: u32,
+}
+
+impl WriteId {
+    /// Returns the write and its sender, if `fact` says that a write has changed the register `key`.
+    pub fn of_change<'a>(fact: &'a Fact, key: &str) -> Option<(Self, Option<&'a NodeId>)> {
+        let Fact::Changed {
+            key: changed, kind: Kind::Register, write: Some((writer, sequence)), from, ..
+        } = fact
+        else {
+            return None;
+        };
+        (changed.as_str() == key)
+            .then(|| (Self { writer: writer.clone(), sequence: *sequence }, from.as_ref()))
+    }
 }
 
 /// Deserializes facts and skips unknown kinds, which a newer node may send.

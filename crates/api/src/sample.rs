@@ -2,6 +2,7 @@
 
 use crate::demo::gossip::DemoStatus;
 use crate::json::Json;
+use crate::room::Audience;
 use crate::status::StatusView;
 use rumormill_core::{Event, LimiterConfig, MessageKind, NodeId, Status, Strategy, TraceEvent, TraceRecord};
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,9 @@ pub struct Sample {
     /// Present if the member is the observed node, and belongs to a demo that runs in one process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub demo: Option<DemoStatus>,
+    /// Present if the member is the observed node, its demo has a room, and the key is that of the room's rumors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub room: Option<Audience>,
 }
 
 impl Sample {
@@ -86,6 +90,7 @@ impl Sample {
             subject_status: None,
             activity: None,
             demo: None,
+            room: None,
         }
     }
 }

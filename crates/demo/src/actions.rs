@@ -6,7 +6,7 @@ use crate::node::Node;
 use crate::text::node_id;
 use rumormill_agent::keys::convert;
 use rumormill_agent::keys::write::{ChangeError, ValidatedChange, to_engine_duration, to_store_value};
-use rumormill_agent::observe::demo::{DemoError, Director, Machines, STEP_INTERVAL};
+use rumormill_agent::observe::demo::{DemoError, Director, Machines};
 use rumormill_agent::request::{Session, StartRollout};
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
@@ -36,10 +36,10 @@ pub(crate) async fn request(
 pub(crate) async fn serve(mut cluster: SharedCluster) {
     let mut director = Director::default();
     loop {
-        let next_step_at = cluster.lock().now + to_engine_duration(STEP_INTERVAL);
+        let next_step_at = cluster.lock().now + to_engine_duration(director.interval());
         let wait_for_work = || {
             let mut cluster = cluster.lock();
-            let is_step_due = director.is_running() && cluster.now >= next_step_at;
+            let is_step_due = cluster.now >= next_step_at;
             let pending = cluster.actions.pop_front();
             (pending.is_some() || is_step_due).then_some(pending)
         };

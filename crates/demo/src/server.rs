@@ -10,7 +10,7 @@ use rumormill_api::demo::stage::SAMPLE_INTERVAL_MS;
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
 use rumormill_api::views::{SURVEY_INTERVAL, SURVEYED};
 use rumormill_core::ordered::Map;
-use rumormill_core::{Duration, Instant};
+use rumormill_core::{Duration, Engine, Instant, Store};
 use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::{fmt, mem};
@@ -97,6 +97,11 @@ impl Server {
     /// Returns the events since the last call, with the IDs of their sockets and requests.
     pub fn take_events(&mut self) -> Vec<(u64, ServerEvent)> {
         mem::take(&mut self.cluster.lock().events)
+    }
+
+    /// Reads the engine of the node at `index`, so that a test can compare a picture with it. Returns `None` if the node has stopped.
+    pub fn read_engine<T>(&self, index: usize, read: impl FnOnce(&Engine<Store>) -> T) -> Option<T> {
+        self.cluster.node(index).ok()?.call_agent(|agent, _| read(agent.engine())).ok()
     }
 
     fn try_handle(&mut self, id: u64, message: PageMessage) -> Result<(), Failure> {

@@ -172,10 +172,11 @@ impl NodeBuilder {
             advertised_address: location.advertised_address.clone(),
             local_addr: location.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
-            demo: self
-                .demo_controls
-                .as_ref()
-                .map(|demo| DemoKnowledge { urls: demo.urls.clone(), status: demo.status.subscribe() }),
+            demo: self.demo_controls.as_ref().map(|demo| DemoKnowledge {
+                urls: demo.urls.clone(),
+                status: demo.status.subscribe(),
+                audience: demo.audience.clone(),
+            }),
             is_durable: disk.is_some() && self.is_durable.unwrap_or(true),
             started_at: tokio::time::Instant::now(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),

@@ -11,6 +11,7 @@ use crate::trust::leaf::FleetKeys;
 use rumormill_agent::Agent;
 use rumormill_api::access::Scope;
 use rumormill_api::demo::gossip::DemoStatus;
+use rumormill_api::room::Audience;
 use rumormill_api::stopped::Stopped;
 use rumormill_core::{Address, Instant, NodeId};
 use std::collections::BTreeMap;
@@ -71,6 +72,7 @@ pub(crate) struct DemoKnowledge {
     /// The URLs of all nodes in this process. The member list lacks those of outbound-only nodes.
     pub(crate) urls: BTreeMap<NodeId, String>,
     pub(crate) status: watch::Receiver<DemoStatus>,
+    pub(crate) audience: watch::Sender<Option<Audience>>,
 }
 
 #[derive(Debug)]

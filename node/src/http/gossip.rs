@@ -22,14 +22,22 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor, is_le
         scope: ScopeRule::Refused,
         sync: SyncRequirement::Revocations,
     };
-    let handler = async move |Extension(authenticator): Extension<Authenticator>,
-                              request: Request|
-                -> Result<Response, Failure> {
-        // A peer would copy the mirror, and could write to it.
-        if is_leaf {
-            return Err(JoinError::Leaf.into());
-        }
-        Ok(gossip::accept(acceptor, &authenticator, &Codec::ALL, request)?)
+    let handler = async move |Extension(authenticator): Extension<Authenticator>, request: Request| {
+        accept(acceptor, is_leaf, &authenticator, request)
     };
     Routes::new().get(GOSSIP_PATH, handler, policy)
+}
+
+/// Responds to a request that the caller has admitted.
+pub(super) fn accept(
+    acceptor: Acceptor,
+    is_leaf: bool,
+    authenticator: &Authenticator,
+    request: Request,
+) -> Result<Response, Failure> {
+    // A peer would copy the mirror, and could write to it.
+    if is_leaf {
+        return Err(JoinError::Leaf.into());
+    }
+    Ok(gossip::accept(acceptor, authenticator, &Codec::ALL, request)?)
 }

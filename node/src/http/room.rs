@@ -1,26 +1,38 @@
 //! Audience mode: a separate plaintext port through which browsers on other machines join a cluster.
 //!
-//! The port serves the dashboard's files. Under a secret path it also serves badges and the nodes' gossip
+//! The port serves the dashboard's files. Under a secret path it also serves badges, the phones' reports and the nodes' gossip
 //! sockets, and it has no other routes. The token in that path is known only to the room, so it grants no
 //! access to a node's own port and expires with the room.
 
 use super::app::NodeApp;
 use super::gossip;
 use crate::handle::NodeHandle;
-use axum::extract::Request;
-use axum::response::Response;
-use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::extract::{DefaultBodyLimit, Path, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
 use data_encoding::BASE64URL_NOPAD;
-use rumormill_api::room::Seat;
+use rumormill_api::room::{Audience, PhoneNumber, PhoneReport, Seat};
 use rumormill_api::stopped::Stopped;
+use rumormill_core::Tuning;
+use rumormill_replica::driver::Acceptor;
 use rumormill_replica::http::auth::authentication::Authenticator;
 use rumormill_replica::http::headers::add_security_headers;
 use rumormill_replica::http::page::DashboardFiles;
 use rumormill_replica::http::server;
 use rumormill_replica::trust::random;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::UNIX_EPOCH;
 use tokio::net::TcpListener;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
+
+/// Number of seeds of each phone, so that it survives the loss of one.
+const SEEDS_PER_PHONE: usize = 2;
+
+/// Maximum size of a phone's report, in bytes.
+const REPORT_BYTES_MAX: usize = 2_048;
 
 /// A listener that lets browsers with its token join the cluster.
 ///
@@ -30,7 +42,25 @@ use tokio::sync::oneshot;
 #[doc(alias = "audience mode")]
 pub struct Room {
     token: String,
+    shared: Arc<Shared>,
     _close_on_drop: oneshot::Sender<()>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    cluster: String,
+    tuning: Tuning,
+    authenticator: Authenticator,
+    endpoints: watch::Sender<Vec<Endpoint>>,
+    audience: watch::Sender<Option<Audience>>,
+    issued_seat_count: AtomicUsize,
+}
+
+/// The gossip endpoint of a node.
+#[derive(Debug, Clone)]
+struct Endpoint {
+    acceptor: Acceptor,
+    is_leaf: bool,
 }
 
 impl Room {
@@ -41,28 +71,23 @@ impl Room {
     pub async fn open(listener: TcpListener, nodes: &[NodeHandle]) -> Result<Self, Stopped> {
         let first = nodes.first().ok_or(Stopped)?;
         let status = first.status().await?;
-        let authenticator = Authenticator::new(
-            None,
-            first.call_driver(|driver| driver.proofs.clone()).await?,
-            status.protection,
-        );
-        let token = BASE64URL_NOPAD.encode(&random::secure_random_bytes::<16>());
+        let proofs = first.call_driver(|driver| driver.proofs.clone()).await?;
+        let audience = first.0.demo.as_ref().map(|demo| demo.audience.clone()).unwrap_or_default();
+        audience.send_replace(Some(Audience::default()));
+        let shared = Arc::new(Shared {
+            cluster: status.cluster,
+            tuning: status.tuning,
+            authenticator: Authenticator::new(None, proofs, status.protection),
+            endpoints: watch::Sender::new(nodes.iter().map(Endpoint::of).collect()),
+            audience,
+            issued_seat_count: AtomicUsize::new(0),
+        });
+        let inside = Router::new()
+            .route("/seat", get(issue_seat))
+            .route("/report", post(record_report).layer(DefaultBodyLimit::max(REPORT_BYTES_MAX)))
+            .route("/{number}/gossip", get(accept_phone))
+            .with_state(Arc::clone(&shared));
 
-        let count = nodes.len() as u32;
-        let seat = async move |Extension(authenticator): Extension<Authenticator>| {
-            Json(Seat {
-                cluster: status.cluster,
-                badge: authenticator.issue_browser_credential(),
-                tuning: status.tuning,
-                nodes: count,
-            })
-        };
-        let mut inside = Router::new().route("/seat", get(seat));
-        for (number, node) in nodes.iter().enumerate() {
-            // The secret path replaces the policy. Requests have no permissions, so each client is a browser client.
-            let (socket, _) = gossip::routes(node.0.acceptor.clone(), node.is_leaf()).into_parts();
-            inside = inside.nest(&format!("/{number}"), socket);
-        }
         let files = first.0.dashboard_dir.clone().map_or(DashboardFiles::BuiltIn, DashboardFiles::Folder);
         let name = status.node;
         let file = async move |request: Request| {
@@ -71,21 +96,71 @@ impl Room {
             add_security_headers(response.headers_mut());
             response
         };
-        let router = Router::new()
-            .nest(&format!("/room/{token}"), inside)
-            .fallback(get(file))
-            .layer(Extension(authenticator));
+        let token = BASE64URL_NOPAD.encode(&random::secure_random_bytes::<16>());
+        let router = Router::new().nest(&format!("/room/{token}"), inside).fallback(get(file));
         let (open, closed) = oneshot::channel();
         // The caller may share its socket with another process, so it does not become an `ExclusiveListener`.
         let listener = Box::new(listener);
         tokio::spawn(server::serve(listener, NodeApp::from(router), None, async {
             closed.await.unwrap_or(())
         }));
-        Ok(Self { token, _close_on_drop: open })
+        Ok(Self { token, shared, _close_on_drop: open })
     }
 
     /// Returns the token. A browser joins by opening `http://ADDRESS/#room=TOKEN`.
     pub fn token(&self) -> &str {
         &self.token
     }
+
+    /// Sends the browsers of the node at `index` to `node`. Call this after that node has restarted.
+    ///
+    /// # Panics
+    /// Panics if the room was opened with no node at `index`.
+    pub fn replace_node(&self, index: usize, node: &NodeHandle) {
+        self.shared.endpoints.send_modify(|endpoints| endpoints[index] = Endpoint::of(node));
+    }
+}
+
+impl Endpoint {
+    fn of(node: &NodeHandle) -> Self {
+        Self { acceptor: node.0.acceptor.clone(), is_leaf: node.is_leaf() }
+    }
+}
+
+/// Assigns the phones to the running nodes in turn.
+async fn issue_seat(State(room): State<Arc<Shared>>) -> Json<Seat> {
+    let endpoints = room.endpoints.borrow();
+    let mut seeds: Vec<usize> =
+        (0..endpoints.len()).filter(|number| !endpoints[*number].acceptor.is_closed()).collect();
+    let turn = room.issued_seat_count.fetch_add(1, Ordering::Relaxed) % seeds.len().max(1);
+    seeds.rotate_left(turn);
+    seeds.truncate(SEEDS_PER_PHONE);
+    let badge = room.authenticator.issue_browser_credential();
+    Json(Seat { cluster: room.cluster.clone(), badge, tuning: room.tuning, seeds })
+}
+
+async fn record_report(
+    State(room): State<Arc<Shared>>,
+    headers: HeaderMap,
+    Json(report): Json<PhoneReport>,
+) -> Result<Json<PhoneNumber>, StatusCode> {
+    let badge =
+        headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    let id = room.authenticator.browser_client_name(badge.into_iter()).ok_or(StatusCode::UNAUTHORIZED)?;
+    let at_us = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+    let mut number = None;
+    room.audience.send_modify(|audience| number = audience.get_or_insert_default().record(id, report, at_us));
+    number.map(Json).ok_or(StatusCode::CONFLICT)
+}
+
+/// The secret path replaces the policy. The request has no permissions, so its client is a browser client.
+async fn accept_phone(
+    State(room): State<Arc<Shared>>,
+    Path(number): Path<usize>,
+    request: Request,
+) -> Response {
+    let Some(Endpoint { acceptor, is_leaf }) = room.endpoints.borrow().get(number).cloned() else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    gossip::accept(acceptor, is_leaf, &room.authenticator, request).into_response()
 }

@@ -6,7 +6,11 @@ use crate::{
     wait::{POLL_INTERVAL, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD as BASE64};
-use fantoccini::{Client, Locator, error::CmdError, wd::WebDriverCompatibleCommand};
+use fantoccini::{
+    Client, Locator,
+    error::CmdError,
+    wd::{WebDriverCompatibleCommand, WindowHandle},
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::{
@@ -130,6 +134,30 @@ impl Browser {
     pub async fn open(&self, url: &str) {
         self.client.goto(url).await.unwrap_or_else(|error| panic!("failed to open {url}: {error}"));
         self.wait_until_started().await;
+    }
+
+    /// Loads a page in a new tab, which becomes the current one, and returns that tab.
+    ///
+    /// # Panics
+    /// Panics if the tab cannot be opened.
+    pub async fn open_in_new_tab(&self, url: &str) -> WindowHandle {
+        let before = self.client.windows().await.expect("the browser lists its windows");
+        // A tab that the page opens has the same storage, which is discarded after the test.
+        self.script("window.open(arguments[0], '', 'noopener')", vec![json!(url)]).await;
+        let opened = until("the new tab", ELEMENT_LIMIT, async || {
+            self.client.windows().await.ok()?.into_iter().find(|window| !before.contains(window))
+        })
+        .await;
+        self.switch_to(&opened).await;
+        opened
+    }
+
+    /// Makes `tab` the current tab.
+    ///
+    /// # Panics
+    /// Panics if the tab is closed.
+    pub async fn switch_to(&self, tab: &WindowHandle) {
+        self.client.switch_to_window(tab.clone()).await.expect("failed to switch to the tab");
     }
 
     /// Reloads the page and waits until it has started.

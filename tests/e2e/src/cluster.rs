@@ -41,6 +41,14 @@ impl Cluster {
         Self { demo, http: reqwest::Client::new(), token: None }
     }
 
+    /// Waits for a line of output that starts with `label`, such as `Dashboard: `, and returns the rest of it.
+    pub async fn printed(&self, label: &str) -> String {
+        until(label, LIMIT, async || {
+            self.output().iter().find_map(|line| line.strip_prefix(label).map(str::to_owned))
+        })
+        .await
+    }
+
     /// Makes later requests with an admin token that has this name.
     pub fn use_token_named(&mut self, name: &str) {
         self.token = Some(shell(&format!("rumormill token --role admin --name {name}")));

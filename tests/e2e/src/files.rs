@@ -18,6 +18,9 @@ use std::{
 };
 use tempfile::TempDir;
 
+/// The start of the header that makes a server redirect `index.html`. Browsers ignore it in other responses.
+const LOCATION: &str = "location: ";
+
 /// Serves a directory on loopback until it is dropped.
 #[derive(Debug)]
 pub struct FileServer {
@@ -35,6 +38,14 @@ impl FileServer {
     /// Panics if no port is free.
     pub fn start(folder: &Path, mount: &str) -> Self {
         Self::start_with(folder, mount, "", None)
+    }
+
+    /// Like [`FileServer::start`], but redirects `index.html` to its directory without the slash and the query, as some hosts do.
+    ///
+    /// # Panics
+    /// Panics if no port is free.
+    pub fn start_with_clean_urls(folder: &Path, mount: &str) -> Self {
+        Self::start_with(folder, mount, &format!("{LOCATION}{}\r\n", mount.trim_end_matches('/')), None)
     }
 
     /// Like [`FileServer::start`], with a content security policy on every response. The browser blocks
@@ -184,6 +195,9 @@ fn respond(mut stream: impl Read + Write, root: &Path, prefix: &str, headers: &s
     let file = path.and_then(|path| file(root, path));
     let found = file.and_then(|file| Some((fs::read(&file).ok()?, content_type(&file))));
     let (status, body, kind) = match found {
+        _ if headers.starts_with(LOCATION) && request.contains("/index.html") => {
+            ("301 Moved Permanently", Vec::new(), "text/plain")
+        }
         Some((body, kind)) => ("200 OK", body, kind),
         None => ("404 Not Found", b"not found".to_vec(), "text/plain"),
     };

@@ -9,6 +9,7 @@
 //! Without it, the harness uses cargo's default locations.
 
 mod browser;
+mod certificate;
 mod cluster;
 mod driver;
 mod files;
@@ -20,6 +21,7 @@ mod trials;
 mod wait;
 
 pub use browser::{Browser, Message, Scheme, Viewport};
+pub use certificate::Certificate;
 pub use cluster::Cluster;
 pub use files::{BundleCopy, FileServer, temp_dir};
 pub use rumormill_testkit::Guard;

@@ -291,6 +291,16 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
     })
 }
 
+/// Calls `pressed` whenever the user presses a pointer outside the element with this HTML `id`.
+pub fn on_press_outside(id: String, mut pressed: impl FnMut() + 'static) -> Listener {
+    Listener::new(&window(), "pointerdown", move |event| {
+        let target = event.target().and_then(|target| target.dyn_into::<Element>().ok());
+        if target.is_none_or(|target| target.closest(&format!("#{id}")).ok().flatten().is_none()) {
+            pressed();
+        }
+    })
+}
+
 /// Scrolls to the top of the page.
 pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);

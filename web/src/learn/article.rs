@@ -6,32 +6,42 @@ use super::model::chapter::Chapter;
 use super::model::{CHAPTERS, find};
 use crate::browser::page;
 use crate::experiments::model::questions;
+use crate::format::listed;
 use crate::route::{self, Route, Section, encode};
+use crate::ui::{Notice, Tone};
 use yew::prelude::*;
 
-/// The sources, each with its address.
-const SOURCES: [(&str, &str); 6] = [
+const ARTICLE_ID: &str = "learn-article";
+
+/// The sources, each with the sections that it belongs to, and its address.
+const SOURCES: [(&str, &str, &str); 6] = [
     (
+        "Random gossip, and Rumor mongering",
         "Demers et al., Epidemic algorithms for replicated database maintenance (1987)",
         "https://doi.org/10.1145/41840.41841",
     ),
     (
+        "Both together",
         "El-Ansary et al., Efficient broadcast in structured P2P networks (2003)",
         "https://doi.org/10.1007/978-3-540-45172-3_28",
     ),
     (
+        "Further reading",
         "Leitão, Pereira and Rodrigues, Epidemic broadcast trees (2007)",
         "https://doi.org/10.1109/SRDS.2007.27",
     ),
     (
+        "A counter, and Two writers",
         "Shapiro et al., Conflict-free replicated data types (2011)",
         "https://doi.org/10.1007/978-3-642-24550-3_29",
     ),
     (
+        "Who has failed?",
         "Das, Gupta and Motivala, SWIM: scalable weakly-consistent infection-style process group membership protocol (2002)",
         "https://doi.org/10.1109/DSN.2002.1028914",
     ),
     (
+        "A tree, and A token bucket",
         "Riak Core, whose gossip has a random exchange, a binary tree and a rate limit",
         "https://github.com/basho/riak_core",
     ),
@@ -56,11 +66,30 @@ pub fn Article(&ArticleProps { ref query, is_dark }: &ArticleProps) -> Html {
         }
     });
     use_effect_with(requested, |requested| go_to(*requested));
+    // The shell does not know the address that follows the scrolling, so its tab changes no property.
+    use_effect_with((), |()| {
+        let listener = page::on_hash_change(|hash| {
+            if Route::parse(&hash) == Some(Route::to(Section::Learn, "")) {
+                go_to(None);
+            }
+        });
+        || drop(listener)
+    });
 
     if page::is_embedded()
         && let Some(chapter) = card
     {
         return html! { <div class="learn-card" data-testid="card"><Figure key={chapter} {chapter} {is_dark} /></div> };
+    }
+    if page::is_embedded()
+        && let Some(name) = route::value(query, "card")
+    {
+        let names: Vec<&str> = CHAPTERS.iter().map(|chapter| chapter.name).collect();
+        return html! {
+            <Notice tone={Tone::Bad} title={format!("There is no card “{}”", route::decode(name))} testid="unknown-card">
+                <p>{ format!("The cards are {}.", listed(&names)) }</p>
+            </Notice>
+        };
     }
     let contents_entry = |(index, chapter): (usize, &Chapter)| {
         let href = link_to(chapter);
@@ -73,7 +102,8 @@ pub fn Article(&ArticleProps { ref query, is_dark }: &ArticleProps) -> Html {
         }
     };
     html! {
-        <div class="learn" data-testid="learn">
+        // The article scrolls within this element, so the keys for scrolling need the focus to be inside it.
+        <div class="learn" id={ARTICLE_ID} tabindex="-1" data-testid="learn">
             <nav aria-label="Contents"><ol>{ for CHAPTERS.iter().enumerate().map(contents_entry) }</ol></nav>
             <article>
                 { for (0..CHAPTERS.len()).map(|index| section(index, is_dark, &on_view)) }
@@ -94,8 +124,8 @@ fn heading_id(chapter: &Chapter) -> String {
 /// Scrolls to a chapter, and moves the focus there. Without one, scrolls to the start.
 fn go_to(index: Option<usize>) {
     let chapter = &CHAPTERS[index.unwrap_or(0)];
-    if index.is_some() && !page::is_embedded() {
-        page::focus(&heading_id(chapter));
+    if !page::is_embedded() {
+        page::focus(&if index.is_some() { heading_id(chapter) } else { ARTICLE_ID.to_owned() });
     }
     page::scroll_to(&format!("{}-section", chapter.name));
     if index.unwrap_or(0) == 0 {
@@ -143,8 +173,8 @@ fn way_to_real_nodes(chapter: &Chapter) -> Html {
 }
 
 fn ending() -> Html {
-    let source = |(title, address): (&'static str, &'static str)| {
-        html! { <li><a href={address} target="_blank" rel="noreferrer">{ title }</a></li> }
+    let source = |(sections, title, address): (&'static str, &'static str, &'static str)| {
+        html! { <li><a href={address} target="_blank" rel="noreferrer">{ title }</a>{ format!(" · {sections}") }</li> }
     };
     html! {
         <section>

@@ -15,6 +15,7 @@ use super::model::sources::queries::Demand;
 use super::model::state::View;
 use super::msg::{Dismissal, Modal, Msg};
 use super::session::{Session, clock_ms};
+use super::simulated::demo_address;
 use crate::address::NodeAddress;
 use crate::browser::page::{self, Tabs};
 use crate::browser::{Listener, time::Interval};
@@ -88,6 +89,8 @@ pub struct Live {
     pub(super) link: Link,
     /// The link at which the user left their own nodes for the demo in this tab.
     link_before_demo: Link,
+    /// The address of the latest node of that demo to which Live was connected.
+    demo_node: Option<String>,
     /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
     emitted_queries: VecDeque<AttrValue>,
     pub(super) modal: Option<Modal>,
@@ -181,6 +184,7 @@ impl Component for Live {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
             link_before_demo: Link::default(),
+            demo_node: None,
             emitted_queries: VecDeque::new(),
             modal: None,
             sharing: None,
@@ -229,7 +233,12 @@ impl Component for Live {
         if props.query != old.query && self.is_echo(&props.query) {
             // Ignore a query that Live emitted itself. It may have emitted newer ones since.
         } else if props.query != old.query && !props.query.is_empty() {
-            self.follow(Link::parse(&props.query), ctx);
+            let mut link = Link::parse(&props.query);
+            // The demo's first node may have crashed since the user selected another.
+            if link.href() == demo_address() && self.demo_node.is_some() {
+                link.node.clone_from(&self.demo_node);
+            }
+            self.follow(link, ctx);
         } else if is_entered && props.query.is_empty() && self.link.is_simulated() {
             self.leave_demo(ctx);
         } else if is_entered {
@@ -251,6 +260,9 @@ impl Component for Live {
                 }
                 if !was_live && self.session.connection().is_live() {
                     self.remember_address();
+                    if self.modal == Some(Modal::Configure) {
+                        self.session.request_config();
+                    }
                 }
                 self.resume_browser_node();
                 self.is_dirty = true;
@@ -468,6 +480,9 @@ impl Live {
     /// history entry.
     pub(super) fn update_url(&mut self, ctx: &Context<Self>, is_step: bool) {
         self.link.node = self.session.connection().address().map(NodeAddress::label);
+        if self.link.is_simulated() {
+            self.demo_node.clone_from(&self.link.node);
+        }
         let query: AttrValue = self.link.to_string().into();
         if self.emitted_queries.back().unwrap_or(&ctx.props().query) != &query {
             self.emitted_queries.push_back(query.clone());

@@ -22,8 +22,11 @@ impl Live {
     pub(super) fn candidates(&self, view: &View) -> Vec<(NodeId, String)> {
         let down = view.members().filter(|member| member.status == Status::Down);
         let members = view.members().filter(|member| member.status.is_active()).chain(down);
-        let address =
-            |advertised: &String| self.reached_addresses.get(advertised).unwrap_or(advertised).clone();
+        let current = self.session.connection().address();
+        let address = |advertised: &String| match self.reached_addresses.get(advertised) {
+            Some(reached) => reached.clone(),
+            None => current.map_or_else(|| advertised.clone(), |current| current.address_of_peer(advertised)),
+        };
         members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
     }
 
@@ -93,11 +96,19 @@ impl Live {
             candidates
                 .retain(|(id, _)| view.members.get(id).is_some_and(|member| member.view.status.is_active()));
         }
-        let has_credential = |address: NodeAddress| credentials::get(&address.observe_url()).is_some();
-        candidates.retain(|(_, address)| {
+        let is_signed_in = |address: &str| {
+            let has_credential = |address: NodeAddress| credentials::get(&address.observe_url()).is_some();
             parse_address(address)
                 .is_ok_and(|address| status.protection != Protection::Key || has_credential(address))
-        });
+        };
+        // Another machine accepts a token only over TLS. It needs a sign-in, so it comes last.
+        let (mut candidates, others): (Vec<_>, Vec<_>) =
+            candidates.into_iter().partition(|(_, address)| is_signed_in(address));
+        candidates.extend(
+            others
+                .into_iter()
+                .filter(|(_, address)| parse_address(address).is_ok_and(|address| address.is_secure())),
+        );
         let ids = candidates.iter().map(|(id, _)| id);
         let next = self.failover.on_timeout(&status.node, ids, late_ms.unwrap_or_default(), now_ms);
         let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());

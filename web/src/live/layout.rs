@@ -2,7 +2,8 @@
 
 use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
-use super::gossip::{GossipTab, StateTab};
+use super::gossip::{GossipTab, RoomTab, StateTab};
+use super::model::gossip_tab::gossip_focus::topic;
 use super::model::labels::Severity;
 use super::model::link::{Link, Tab};
 use super::model::nodes_tab::members;
@@ -28,6 +29,7 @@ use super::tabs::{
 use crate::browser::{page, time::zone_minutes};
 use crate::format::set_zone;
 use crate::ui::{Announcer, Button, Notice, Tone};
+use rumormill_api::demo::gossip::Topic;
 use rumormill_api::{Protection, Role};
 use rumormill_core::Status;
 use std::rc::Rc;
@@ -139,6 +141,9 @@ impl Live {
             Tab::Events => html! { <EventsTab screen={props()} /> },
             Tab::Gossip => match self.link.view {
                 Some(view) => topology::topology(screen, view),
+                None if topic(&self.link, &screen.view()) == Some(Topic::Room) => {
+                    html! { <RoomTab screen={props()} /> }
+                }
                 None => html! { <GossipTab screen={props()} /> },
             },
         }

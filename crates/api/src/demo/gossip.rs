@@ -2,6 +2,7 @@
 
 use super::actions::Action;
 use crate::facts::WriteId;
+use crate::room::RUMOR_KEY;
 use rumormill_core::{NodeId, Strategy};
 use serde::{Deserialize, Serialize};
 
@@ -14,10 +15,13 @@ pub enum Topic {
     Counter,
     Config,
     Health,
+    /// The phones of `demo --room`.
+    Room,
 }
 
 impl Topic {
-    pub const ALL: [Self; 5] = [Self::Spread, Self::Bucket, Self::Counter, Self::Config, Self::Health];
+    pub const ALL: [Self; 6] =
+        [Self::Spread, Self::Bucket, Self::Counter, Self::Config, Self::Health, Self::Room];
 
     /// Returns the name that identifies the topic in links.
     pub fn as_str(self) -> &'static str {
@@ -27,6 +31,7 @@ impl Topic {
             Self::Counter => "counter",
             Self::Config => "config",
             Self::Health => "health",
+            Self::Room => "room",
         }
     }
 
@@ -38,6 +43,7 @@ impl Topic {
             Self::Counter => Some(COUNTER_KEY),
             Self::Config => Some(CONFIG_KEY),
             Self::Health => None,
+            Self::Room => Some(RUMOR_KEY),
         }
     }
 
@@ -71,6 +77,9 @@ pub const BURST_KEY: &str = "demo/burst";
 pub const COUNTER_KEY: &str = "demo/hits";
 pub const CONFIG_KEY: &str = "demo/mode";
 
+/// Time after which an experiment stops waiting for the nodes, in milliseconds. The tree never repairs a lost write.
+pub const WAIT_MAX_MS: u64 = 30_000;
+
 /// The number of writes in a burst.
 pub const BURST_WRITES: u64 = 9;
 
@@ -98,8 +107,31 @@ pub struct DemoStatus {
     pub far_side: Vec<NodeId>,
     /// The nodes that are not running. The one that stopped last is at the end.
     pub stopped: Vec<NodeId>,
+    /// Whether phones can join the demo.
+    pub has_room: bool,
     /// The latest experiment.
     pub experiment: Option<Experiment>,
+    /// Why the latest experiment, or the one that it has interrupted, did not run as planned.
+    pub failure: Option<Failure>,
+    /// The latest writes that experiments have made with a chosen strategy, oldest first.
+    pub writes: Vec<StrategyWrite>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub action: Action,
+    pub cause: FailureCause,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailureCause {
+    /// The nodes did not reach the result within [`WAIT_MAX_MS`].
+    TimedOut,
+    /// Another action has replaced the experiment.
+    Interrupted,
+    /// A step has failed with this message.
+    Error(String),
 }
 
 /// An action that changes the nodes' settings while it runs.
@@ -111,18 +143,20 @@ pub struct Experiment {
     pub is_running: bool,
     /// The end of the preparations, in microseconds since the Unix epoch.
     pub started_us: Option<u64>,
-    /// The value that the topic's key has before the experiment, if it is a counter.
+    /// The sum of all earlier increments, including those that are still spreading, if the topic's key is a counter.
     pub initial_sum: Option<i64>,
     /// The number of writes that the experiment makes.
     pub write_count: u64,
-    /// The writes that have spread, or are spreading, with one strategy.
-    pub writes: Vec<StrategyWrite>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StrategyWrite {
+    /// The number of the experiment that has made the write.
+    pub experiment: u32,
     pub strategy: Strategy,
     pub write: WriteId,
+    /// The time at which the demo gave a node another strategy, in microseconds since the Unix epoch.
+    pub replaced_us: Option<u64>,
 }
 
 /// Returns the number of nodes on the larger side of a split, which are the first ones.

@@ -14,11 +14,13 @@ use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::stage::StageView;
 use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_api::exact::Json as JsonText;
+use rumormill_api::room::{Audience, Invitation};
 use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::iter;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Connects a node to the program that runs a demo. This type is internal, and can change in any version.
@@ -33,6 +35,10 @@ pub struct DemoControls {
     pub requests: mpsc::Sender<DemoRequest>,
     /// The state of the shop's machines, which they share.
     pub stage: watch::Sender<StageView>,
+    /// The reports of the phones, if the demo has a room.
+    pub audience: watch::Sender<Option<Audience>>,
+    /// Set once the demo has opened a room.
+    pub invitation: Arc<OnceLock<Invitation>>,
 }
 
 impl DemoControls {
@@ -76,6 +82,8 @@ pub(in crate::http) fn routes(controls: Option<DemoControls>) -> Routes {
     let view = Json(controls.view.clone());
     let stage = controls.stage.clone();
     let read_stage = async move || Json(stage.borrow().clone());
+    let invitation = Arc::clone(&controls.invitation);
+    let read_invitation = async move || Json(invitation.get().cloned());
     let act =
         async move |State(node): State<NodeHandle>,
                     PathParams(id): PathParams<String>,
@@ -83,6 +91,8 @@ pub(in crate::http) fn routes(controls: Option<DemoControls>) -> Routes {
     let policy = |role| RoutePolicy::new(role, ScopeRule::Refused, SyncRequirement::Nothing);
     let routes = Routes::new().get("/api/v1/demo", async move || view, policy(Role::Read));
     let routes = routes.get("/api/v1/demo/stage", read_stage, policy(Role::Read));
+    // The room's token allows writes to every key.
+    let routes = routes.get("/api/v1/demo/room", read_invitation, policy(Role::Admin));
     routes.route(Method::POST, "/api/v1/demo/{action}", act, policy(Role::Admin))
 }
 

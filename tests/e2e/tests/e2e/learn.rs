@@ -158,6 +158,23 @@ async fn nodes_write_crash_and_heal_by_keyboard() {
 }
 
 #[tokio::test]
+async fn article_scrolls_by_keyboard_and_prints_whole() {
+    const PAGE_DOWN: &str = "\u{E00F}";
+    let (browser, _server) = open("#/learn", Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    wait_for_result(&browser, "random", "8 of 8").await;
+    press(&browser, PAGE_DOWN).await;
+    until("the article to scroll", LIMIT, async || {
+        (browser.script("return document.querySelector('.learn').scrollTop > 300", vec![]).await == true)
+            .then_some(())
+    })
+    .await;
+    browser.devtools("Emulation.setEmulatedMedia", json!({ "media": "print" })).await;
+    let is_whole =
+        "return document.documentElement.scrollHeight >= document.querySelector('article').offsetHeight";
+    assert_eq!(browser.script(is_whole, vec![]).await, true);
+}
+
+#[tokio::test]
 async fn back_button_returns_to_the_section_that_was_in_view() {
     let (browser, _server) = open("#/learn", Viewport::DESKTOP).await;
     browser.text(&by_testid("figure-bucket"), |_| true).await;

@@ -54,7 +54,7 @@ async fn dashboard_is_installable_and_works_offline_under_any_path() {
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
     browser.screenshot("lab-offline").await;
-    browser.open(&format!("{url}#/learn?section=tree")).await;
+    browser.open(&format!("{url}index.html#/learn?section=tree")).await;
     browser.reload().await;
     wait_for_result(&browser, "tree", "8 of 14").await;
 }
@@ -78,7 +78,8 @@ async fn other_modules_work_offline_after_their_first_use() {
 #[tokio::test]
 async fn new_version_replaces_a_cached_module_before_its_next_use() {
     let copy = BundleCopy::new();
-    let server = FileServer::start(copy.folder(), "/");
+    // The directory's name must not make its files look immutable.
+    let server = FileServer::start(copy.folder(), "/site-123456789012/");
     let url = server.url();
     let browser = Browser::start().await;
     // Live is loaded before there is a service worker.
@@ -108,7 +109,7 @@ async fn new_version_replaces_a_cached_module_before_its_next_use() {
 async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     // The policy also applies to workers, because their scripts are served with it. As a member, the tab may
     // connect to any node. Overview reads the history over HTTP.
-    let policy = "default-src 'self'; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; \
+    let policy = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; \
         style-src 'self' 'unsafe-inline'; connect-src 'self' ws://127.0.0.1:* http://127.0.0.1:*";
     let server = FileServer::start_with_policy(&settings::dist(), "/", policy);
     let cluster = Cluster::demo(3, &["--processes", "--origins", &server.url()]).await;

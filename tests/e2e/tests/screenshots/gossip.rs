@@ -54,6 +54,24 @@ async fn health() {
 }
 
 #[tokio::test]
+async fn room() {
+    use_default_cluster();
+    let cluster = Cluster::with_key(5, &["--room", "127.0.0.1:0"]).await;
+    let link = cluster.printed("Room: ").await;
+    let phones = open(&cluster.url(0), Viewport::PHONE).await;
+    for _ in 0..15 {
+        phones.open_in_new_tab(&link).await;
+        wait_for(&phones, "[data-testid=room-name]").await;
+    }
+    let screen = open(&cluster.printed("Dashboard: ").await, Viewport::DESKTOP).await;
+    wait_for_title(&screen, "15 phones").await;
+    phones.click("[data-testid=room-rumor-0]").await;
+    wait_for_title(&screen, "15 of 15").await;
+    wait_for(&screen, "[data-playing=false]").await;
+    save_page(&screen, "room").await;
+}
+
+#[tokio::test]
 async fn partition() {
     use_default_cluster();
     let (_cluster, browser) = open_topic("counter", 5, &[]).await;

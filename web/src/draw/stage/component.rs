@@ -68,6 +68,8 @@ pub enum Msg {
     Key(KeyboardEvent),
     MenuKey(usize, KeyboardEvent),
     CloseMenu,
+    /// The user has pressed the pointer outside the picture.
+    DismissMenu,
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +85,8 @@ pub struct Stage {
     is_paused: bool,
     is_still: bool,
     frames: Option<Frames>,
+    /// Present while the menu is open.
+    outside_press: Option<Listener>,
     _motion: Option<Listener>,
 }
 
@@ -126,6 +130,10 @@ impl Component for Stage {
             }
             Msg::Key(event) => return self.on_key(ctx.props(), &event),
             Msg::MenuKey(position, event) => return self.on_menu_key(ctx.props(), position, &event),
+            Msg::DismissMenu => {
+                self.has_menu = false;
+                self.selected = None;
+            }
             Msg::CloseMenu => {
                 // The effect of the entry must be visible.
                 self.is_paused = false;
@@ -163,7 +171,7 @@ impl Component for Stage {
                         }
                     </div>
                 </header>
-                <div class="stage-picture">
+                <div class="stage-picture" id={picture_id(id)}>
                     <canvas ref={ctx.props().canvas.clone()} id={format!("{id}-canvas")} tabindex="0" role="listbox"
                         class={selected.map(|_| "is-pointing")} title={selected.map(|index| describe(&scene.nodes[index]))}
                         aria-label={label}
@@ -194,6 +202,12 @@ impl Component for Stage {
         if !is_moving {
             self.paint(props);
         }
+        if self.has_menu != self.outside_press.is_some() {
+            let dismiss = ctx.link().callback(|()| Msg::DismissMenu);
+            self.outside_press = self
+                .has_menu
+                .then(|| page::on_press_outside(picture_id(&props.id), move || dismiss.emit(())));
+        }
         if let Some(id) = self.focus.take() {
             page::focus(&id);
         }
@@ -215,7 +229,7 @@ impl Stage {
 
     fn paint(&mut self, props: &StageProps) {
         self.painter.fit();
-        if !self.ring.is_for(self.painter.size(), &self.scene.nodes) {
+        if !self.ring.is_for(self.painter.size(), self.scene.arrangement, &self.scene.nodes) {
             self.ring = Ring::new(self.painter.size(), self.scene.arrangement, &self.scene.nodes);
         }
         self.painter.paint(layers(&self.scene, &self.ring, self.selected_index()), props.is_dark);
@@ -244,7 +258,7 @@ impl Stage {
             return;
         };
         if !props.acts_on_click {
-            self.has_menu = true;
+            self.has_menu = !props.menu.emit(name).is_empty();
             self.focus = Some(menu_item_id(&props.id, 0));
         } else if let Some(item) = props.menu.emit(name).first() {
             self.is_paused = false;
@@ -344,6 +358,10 @@ impl Stage {
 
 fn describe(node: &StageNode) -> String {
     format!("{}: {}", node.name, node.description)
+}
+
+fn picture_id(stage_id: &str) -> String {
+    format!("{stage_id}-picture")
 }
 
 fn menu_item_id(stage_id: &str, position: usize) -> String {

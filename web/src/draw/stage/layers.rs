@@ -1,8 +1,8 @@
 //! Turns a scene into shapes. Later layers cover earlier ones.
 
 use super::ring::Ring;
-use super::scene::{Arrangement, Dot, Scene, StageNode, Tokens, Trail};
-use crate::draw::layout::Point;
+use super::scene::{Arrangement, Device, Dot, Scene, StageNode, Tokens, Trail};
+use crate::draw::layout::{Point, Segment};
 use crate::draw::looks::Look;
 use crate::draw::shapes::{Color, Ink, Label, Layer, Shapes, arrowhead, layer};
 use std::f32::consts::{FRAC_PI_2, TAU};
@@ -28,7 +28,8 @@ const LABELLED_RADIUS_MIN: f32 = 7.0;
 pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec<Layer> {
     let tail_length = if scene.is_at_rest { 0.0 } else { TAIL };
     let mut layers = Vec::new();
-    layers.extend(scene.split_before.map(|first| partition(ring, first)));
+    layers.extend(scene.split_before.map(|first| partition(scene, ring, first)));
+    layers.push(connections(scene, ring));
     for dot in scene.dots.iter().filter(|dot| dot.color.is_none()) {
         layers.extend(message(ring, dot, tail_length));
     }
@@ -39,15 +40,21 @@ pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec
     for (index, node) in scene.nodes.iter().enumerate() {
         draw_node(&mut layers, ring, index, node);
     }
-    if let Some(&at) = selected.and_then(|index| ring.places.get(index)) {
-        layers.push(circle(Color::Focus, 1.0, Ink::Stroke(2.0), at, ring.node_radius + 4.0));
+    if let Some(index) = selected {
+        layers.push(circle(
+            Color::Focus,
+            1.0,
+            Ink::Stroke(2.0),
+            ring.places[index],
+            ring.radius_of(index) + 4.0,
+        ));
     }
     layers
 }
 
 fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNode) {
     let at = ring.places[index];
-    let radius = ring.node_radius;
+    let radius = ring.radius_of(index);
     if let (Some(progress), Look::Filled(color) | Look::Outlined(color)) = (node.ripple, node.look) {
         layers.push(circle(
             color,
@@ -57,7 +64,10 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
             radius * (1.1 + 0.3 * progress),
         ));
     }
-    layers.extend(node.look.layers(vec![at], radius));
+    match node.device {
+        Device::Server => layers.extend(node.look.layers(vec![at], radius)),
+        Device::Phone { .. } => layers.push(phone(node.look, at, radius)),
+    }
     if !node.label.is_empty() && radius >= LABELLED_RADIUS_MIN {
         let height = radius * (2.4 / node.label.chars().count() as f32).min(0.85);
         let color = match node.look {
@@ -87,12 +97,45 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
     }
     let text = |height, at, text: &str| {
         let labels = vec![Label::new(at, text.to_owned())];
-        layer(Color::Muted, 1.0, Ink::Fill, Shapes::SizedLabels(height, name.anchor, labels))
+        let color = if node.device == Device::Server { Color::Muted } else { Color::Focus };
+        layer(color, 1.0, Ink::Fill, Shapes::SizedLabels(height, name.anchor, labels))
     };
     layers.push(text(ring.font, name.at, &name.text));
     if !node.remark.is_empty() {
         layers.push(text(ring.font - 2.0, Point::new(name.at.x, name.at.y + ring.font * 1.15), node.remark));
     }
+}
+
+/// Returns a rectangle with rounded corners, whose height is twice `radius`.
+fn phone(look: Look, at: Point, radius: f32) -> Layer {
+    let rounding = radius * 0.25;
+    let mut outline = Vec::new();
+    for (quarter, (across, down)) in
+        [(1.0, 1.0), (-1.0, 1.0), (-1.0, -1.0), (1.0, -1.0)].into_iter().enumerate()
+    {
+        let corner = Point::new(at.x + across * (radius * 0.6 - rounding), at.y + down * (radius - rounding));
+        outline.extend((0..=4).map(|piece| {
+            corner.offset_by_angle((quarter as f32 + piece as f32 / 4.0) * FRAC_PI_2, rounding)
+        }));
+    }
+    outline.push(outline[0]);
+    match look {
+        Look::Filled(color) => layer(color, 1.0, Ink::Fill, Shapes::Area(outline)),
+        Look::Outlined(color) => layer(color, 1.0, Ink::Stroke(1.75), Shapes::Path(outline)),
+        _ => layer(Color::Left, 1.0, Ink::Stroke(1.75), Shapes::Path(outline)),
+    }
+}
+
+/// Returns the lines between the phones and their hosts.
+fn connections(scene: &Scene, ring: &Ring) -> Layer {
+    let mut lines = Vec::new();
+    for (index, node) in scene.nodes.iter().enumerate() {
+        if let Device::Phone { host: Some(host) } = node.device {
+            let curve = Curve::new(ring, index, host);
+            lines.push(Segment::new(curve.start, curve.end));
+        }
+    }
+    layer(Color::Line, 1.0, Ink::Stroke(1.0), Shapes::Lines(lines))
 }
 
 /// Returns one arc for each place in the bucket, clockwise from the top.
@@ -111,11 +154,19 @@ fn token_arcs(tokens: Tokens, at: Point, node_radius: f32) -> impl Iterator<Item
 }
 
 /// Returns a line through both gaps between the sides.
-fn partition(ring: &Ring, first: usize) -> Layer {
+fn partition(scene: &Scene, ring: &Ring, first: usize) -> Layer {
+    let server_count = scene.nodes.iter().filter(|node| node.device == Device::Server).count();
     let end = |index: usize| {
-        ring.center.offset_by_angle(ring.angle(index as f32 - 0.5), ring.radius + ring.node_radius + 8.0)
+        let position = (index as f32 - 0.5) * scene.nodes.len() as f32 / server_count as f32;
+        ring.center.offset_by_angle(ring.angle(position), ring.radius + ring.node_radius + 8.0)
     };
-    layer(Color::Down, 0.9, Ink::Dashed(2.0), Shapes::Path(vec![end(0), end(first)]))
+    // A straight line would cross the inner ring of a room.
+    let corners = if ring.arrangement == Arrangement::Room {
+        vec![end(0), ring.center, end(first)]
+    } else {
+        vec![end(0), end(first)]
+    };
+    layer(Color::Down, 0.9, Ink::Dashed(2.0), Shapes::Path(corners))
 }
 
 /// Returns a trail, and its arrowhead once it is complete.
@@ -123,7 +174,8 @@ fn line(ring: &Ring, trail: &Trail) -> [Layer; 2] {
     let curve = Curve::new(ring, trail.from, trail.to);
     let ink = if trail.is_dashed { Ink::Dashed(1.6) } else { Ink::Stroke(1.6) };
     let mut head = Vec::new();
-    if trail.progress >= 1.0 {
+    // The arrowheads of a full room would hide its phones.
+    if trail.progress >= 1.0 && ring.arrangement != Arrangement::Room {
         head.extend(arrowhead(curve.point(0.95), curve.end, (ring.node_radius * 0.35).clamp(3.0, 8.0)));
     }
     [
@@ -171,6 +223,7 @@ struct Curve {
 
 impl Curve {
     fn new(ring: &Ring, from: usize, to: usize) -> Self {
+        let (from_radius, to_radius) = (ring.radius_of(from), ring.radius_of(to));
         let from = ring.places[from];
         let to = ring.places[to];
         let middle = from.toward(to, 0.5);
@@ -179,13 +232,13 @@ impl Curve {
         let control = match ring.arrangement {
             // A straight line between two leaves would cross the leaves between them.
             Arrangement::Tree if from.y == to.y => Point::new(middle.x, middle.y + ring.node_radius * 3.0),
-            Arrangement::Tree => middle,
+            Arrangement::Tree | Arrangement::Room => middle,
             Arrangement::NamedRing | Arrangement::Ring => middle.toward(ring.center, bend),
         };
-        let edge = |node: Point| {
-            node.toward(control, ((ring.node_radius + 3.0) / node.distance(control).max(1.0)).min(1.0))
+        let edge = |node: Point, radius: f32| {
+            node.toward(control, ((radius + 3.0) / node.distance(control).max(1.0)).min(1.0))
         };
-        Self { start: edge(from), control, end: edge(to) }
+        Self { start: edge(from, from_radius), control, end: edge(to, to_radius) }
     }
 
     fn point(&self, part: f32) -> Point {

@@ -1,17 +1,20 @@
 //! Places the nodes of the stage on a ring, and their names outside it.
 
 use super::names::shorten;
-use super::scene::{Arrangement, StageNode};
+use super::scene::{Arrangement, Device, StageNode};
 use crate::browser::canvas::Size;
 use crate::draw::layout::Point;
 use crate::draw::shapes::Anchor;
 use std::f32::consts::{FRAC_PI_2, TAU};
 
 /// The average width of a character, as a fraction of the font's height. It allows for a wide font.
-const CHAR_WIDTH: f32 = 0.64;
+pub(super) const CHAR_WIDTH: f32 = 0.64;
 
 /// The distance between a node and its name, in pixels. It leaves space for the node's tokens.
 const NAME_GAP: f32 = 11.0;
+
+/// The distance between a phone and its name, in pixels.
+const PHONE_NAME_GAP: f32 = 5.0;
 
 /// The space around nodes that have no names, in pixels.
 const MARGIN: f32 = 14.0;
@@ -32,13 +35,23 @@ pub(super) struct Ring {
     pub(super) center: Point,
     pub(super) radius: f32,
     pub(super) node_radius: f32,
+    /// Half the height of a phone, in pixels.
+    pub(super) phone_radius: f32,
     /// The height of the names, in pixels.
     pub(super) font: f32,
     pub(super) places: Vec<Point>,
     /// The name of each node, or `None` if there is no space for it.
     pub(super) names: Vec<Option<Name>>,
-    /// The names and remarks for which the ring was laid out.
-    texts: Vec<(String, &'static str)>,
+    /// The nodes for which the ring was laid out.
+    inputs: Vec<LayoutInput>,
+}
+
+/// The properties of a node that affect the layout.
+#[derive(Debug, Clone, PartialEq)]
+struct LayoutInput {
+    name: String,
+    remark: &'static str,
+    device: Device,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -84,7 +97,10 @@ impl Ring {
             center: Point::new(size.width / 2.0, size.height / 2.0),
             font: if size.width < NARROW_WIDTH { 11.0 } else { 13.0 },
             names: vec![None; nodes.len()],
-            texts: nodes.iter().map(|node| (node.name.clone(), node.remark)).collect(),
+            inputs: nodes
+                .iter()
+                .map(|node| LayoutInput { name: node.name.clone(), remark: node.remark, device: node.device })
+                .collect(),
             ..Self::default()
         };
         match arrangement {
@@ -93,6 +109,7 @@ impl Ring {
                 ring.place_nodes((size.width.min(size.height) / 2.0 - MARGIN).max(8.0), nodes.len())
             }
             Arrangement::Tree => ring.place_tree(nodes.len() as u32),
+            Arrangement::Room => ring.place_room(nodes),
         }
         ring
     }
@@ -132,16 +149,26 @@ impl Ring {
         }
     }
 
-    pub(super) fn is_for(&self, size: Size, nodes: &[StageNode]) -> bool {
-        let is_same = |((name, remark), node): (&(String, &str), &StageNode)| {
-            *name == node.name && *remark == node.remark
+    pub(super) fn is_for(&self, size: Size, arrangement: Arrangement, nodes: &[StageNode]) -> bool {
+        let is_same = |(input, node): (&LayoutInput, &StageNode)| {
+            input.name == node.name && input.remark == node.remark && input.device == node.device
         };
-        self.size == size && self.texts.len() == nodes.len() && self.texts.iter().zip(nodes).all(is_same)
+        self.size == size
+            && self.arrangement == arrangement
+            && self.inputs.len() == nodes.len()
+            && self.inputs.iter().zip(nodes).all(is_same)
     }
 
     /// Returns `true` if there are too many nodes to name them all.
     pub(super) fn is_crowded(&self) -> bool {
-        self.places.len() > NAMED_MAX
+        self.arrangement != Arrangement::Room && self.places.len() > NAMED_MAX
+    }
+
+    pub(super) fn radius_of(&self, index: usize) -> f32 {
+        match self.inputs[index].device {
+            Device::Server => self.node_radius,
+            Device::Phone { .. } => self.phone_radius,
+        }
     }
 
     /// Returns the direction from the centre to a position on the ring, which may be between two nodes.
@@ -168,8 +195,9 @@ impl Ring {
     }
 
     /// Places the names from the sides towards the top and the bottom, where a name moves outwards to avoid its neighbours.
-    fn place_names(&mut self, names: &[String], nodes: &[StageNode]) {
-        let mut order: Vec<usize> = (0..names.len()).collect();
+    /// An empty name is omitted.
+    pub(super) fn place_names(&mut self, names: &[String], nodes: &[StageNode]) {
+        let mut order: Vec<usize> = (0..names.len()).filter(|index| !names[*index].is_empty()).collect();
         let height = |index: &usize| (self.places[*index].y - self.center.y).abs();
         rumormill_core::sort::sort_by(&mut order, |a, b| height(a).total_cmp(&height(b)));
         let shift_count = if self.is_crowded() { 1 } else { 24 };
@@ -183,9 +211,14 @@ impl Ring {
     }
 
     fn name(&self, index: usize, text: &str, remark: &str, shift: u32) -> Name {
-        let direction = Point::default().offset_by_angle(self.angle(index as f32), 1.0);
-        let mut at =
-            self.places[index].offset_by_angle(self.angle(index as f32), self.node_radius + NAME_GAP);
+        let place = self.places[index];
+        let (angle, gap) = match self.arrangement {
+            Arrangement::Room => ((place.y - self.center.y).atan2(place.x - self.center.x), PHONE_NAME_GAP),
+            _ => (self.angle(index as f32), NAME_GAP),
+        };
+        let radius = self.radius_of(index);
+        let direction = Point::default().offset_by_angle(angle, 1.0);
+        let mut at = place.offset_by_angle(angle, radius + gap);
         let line = self.font * 1.15;
         let remark_height = if remark.is_empty() { 0.0 } else { line };
         at.y += direction.y * line / 2.0 + direction.y.signum() * shift as f32 * 2.0;
@@ -197,7 +230,7 @@ impl Ring {
             (Anchor::Middle, at.x - width / 2.0)
         } else {
             // Near the top and the bottom, a short name is almost centred on its node.
-            at.x -= direction.x.signum() * direction.y.abs().powi(6) * (width / 2.0).min(self.node_radius);
+            at.x -= direction.x.signum() * direction.y.abs().powi(6) * (width / 2.0).min(radius);
             if direction.x > 0.0 { (Anchor::Start, at.x) } else { (Anchor::End, at.x - width) }
         };
         // A remark can be wider than the margin.
@@ -211,7 +244,11 @@ impl Ring {
     fn is_free(&self, bounds: Bounds) -> bool {
         bounds.is_within(self.size)
             && !self.names.iter().flatten().any(|other| other.bounds.overlaps(bounds))
-            && !self.places.iter().any(|place| bounds.touches_circle(*place, self.node_radius + 2.0))
+            && !self
+                .places
+                .iter()
+                .enumerate()
+                .any(|(index, place)| bounds.touches_circle(*place, self.radius_of(index) + 2.0))
     }
 }
 

@@ -27,6 +27,7 @@ pub struct Scene {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct StageNode {
     pub name: String,
+    pub device: Device,
     pub look: Look,
     /// A short value, which is drawn inside the node.
     pub label: String,
@@ -41,6 +42,14 @@ pub struct StageNode {
     pub ripple: Option<f32>,
 }
 
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Device {
+    #[default]
+    Server,
+    /// A phone in a room, and the server to which it is connected.
+    Phone { host: Option<usize> },
+}
+
 /// Where the nodes are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Arrangement {
@@ -51,6 +60,8 @@ pub enum Arrangement {
     Ring,
     /// In the levels of a binary tree, without names.
     Tree,
+    /// The servers on an inner ring, and the phones with their names on an outer one. The servers come first.
+    Room,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

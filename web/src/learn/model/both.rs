@@ -96,12 +96,19 @@ fn describe(run: &Run, scene: &mut Scene) {
     let repaired = Reach::of(run, |node| is_repaired(run, node));
     if run.is_at_rest() && repaired.node_count > 0 {
         let broadcast = Reach::of(run, |node| !is_repaired(run, node));
+        // A forwarder that comes back continues the broadcast late, so the times would say nothing about its speed.
+        let describe_part = |reach: Reach, way| {
+            let count = format!("{} by {way}", reach.node_count);
+            if broadcast.node_count > 0 && broadcast.elapsed <= repaired.elapsed {
+                format!("{count} within {}", reach.time())
+            } else {
+                count
+            }
+        };
         scene.detail = format!(
-            "running nodes have the write: {} by broadcast within {}, and {} by repair within {}.",
-            broadcast.node_count,
-            broadcast.time(),
-            repaired.node_count,
-            repaired.time()
+            "running nodes have the write: {}, and {}.",
+            describe_part(broadcast, "broadcast"),
+            describe_part(repaired, "repair")
         );
     }
 }

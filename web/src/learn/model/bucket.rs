@@ -1,14 +1,14 @@
 //! A token bucket delays a burst of writes, and loses none.
 
 use super::chapter::{Chapter, Experiment};
-use super::run::{Rules, Run, after, color_of_writes};
+use super::run::{Rules, Run, after, color_of_writes, node_name};
 use super::spread::trail;
 use crate::draw::shapes::Color;
 use crate::draw::stage::{Dot, LegendItem, Look, Scene, Tokens};
 use crate::format::counted;
 use rumormill_api::demo::gossip::Topic;
 use rumormill_core::config::INTERVAL_MAX;
-use rumormill_core::{LimiterConfig, Strategy, Tuning};
+use rumormill_core::{Duration, Instant, LimiterConfig, Strategy, Tuning};
 use rumormill_sim::{Act, InFlight};
 
 pub(super) const CHAPTER: Chapter = Chapter {
@@ -36,6 +36,9 @@ const NODES: u32 = 3;
 /// The number of writes in the burst, and the time between them. It ends before the first token has been replaced.
 const BURST_SIZE: u32 = 9;
 const WRITE_INTERVAL_MS: u64 = 100;
+
+/// The longest time between a write and its message that does not count as waiting.
+const IMMEDIATE_DELAY_MAX: Duration = Duration::from_millis(10);
 
 /// The number of delivered messages that the run remembers, far more than a burst needs.
 const REMEMBERED_MESSAGES: u32 = 1_000;
@@ -155,20 +158,73 @@ fn describe(run: &Run, scene: &mut Scene) {
         counted(sent_count, "write", "writes"),
         counted(sizes.len(), "message", "messages")
     );
-    let waiting = if run.is_running(writer) { waiting_count(run, writer) as usize } else { 0 };
-    scene.detail = match sizes.iter().max() {
-        _ if waiting > 0 => {
-            format!("have left the writer, and {} for a token.", counted(waiting, "waits", "wait"))
-        }
-        Some(largest @ 2..) => format!("have left the writer. {largest} had to wait, and left together."),
-        _ => "have left the writer, without waiting.".to_owned(),
+    scene.detail = describe_delays(run, writer);
+}
+
+/// Continues the headline, which counts the messages of `writer`.
+fn describe_delays(run: &Run, writer: u32) -> String {
+    let is_own_write = |act: &Act| matches!(act, Act::Set { node, .. } if *node == writer);
+    let own_writes = run.sim.acts_done().iter().filter(|timed| is_own_write(&timed.act));
+    let written_at: Vec<Instant> = own_writes.map(|timed| Instant::ZERO + timed.at_us).collect();
+    if key_count(run, writer) as usize > written_at.len() {
+        return format!("have left {}, including those that it has forwarded.", node_name(writer));
+    }
+    let sent_count = sent(run, writer).map(|flight| flight.writes as usize).sum();
+    let unsent_count = written_at.len().saturating_sub(sent_count);
+    if unsent_count > 0 && !run.is_running(writer) {
+        return format!("had left the writer when it crashed with {unsent_count} more.");
+    }
+    if unsent_count > 0 && is_deferring(run, writer) {
+        return format!("have left the writer, and {} for a token.", counted(unsent_count, "waits", "wait"));
+    }
+    let is_immediate = |flight: &InFlight| {
+        flight.writes == 1
+            && written_at.iter().any(|at| (*at..=*at + IMMEDIATE_DELAY_MAX).contains(&flight.sent_at))
     };
+    let delayed: Vec<u32> =
+        sent(run, writer).filter(|flight| !is_immediate(flight)).map(|flight| flight.writes).collect();
+    match delayed[..] {
+        [] if unsent_count == 0 => "have left the writer, without waiting.".to_owned(),
+        [] => "have left the writer.".to_owned(),
+        [size @ (2..)] => format!("have left the writer. {size} had to wait, and left together."),
+        _ => format!("have left the writer. {} had to wait.", delayed.iter().sum::<u32>()),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{SEEDS, finished};
+    use super::super::run::NodeAction;
+    use super::super::testing::{SEEDS, check_random_actions, finished};
     use super::*;
+
+    #[test]
+    fn forwarded_and_stuck_writes_are_named() {
+        let mut run = finished(CHAPTER.experiments[0].start, 1);
+        run.act(NodeAction::Write, 1);
+        run.finish();
+        assert_eq!(run.scene().detail, "have left Node 2, including those that it has forwarded.");
+
+        let mut run = start(1, 3);
+        while run.scene().nodes[0].waiting_count < 3 {
+            run.advance(16.0);
+        }
+        run.act(NodeAction::Crash, 0);
+        run.finish();
+        assert_eq!(run.scene().detail, "had left the writer when it crashed with 3 more.");
+    }
+
+    #[test]
+    fn labels_and_colours_agree_with_the_stores_after_any_actions() {
+        check_random_actions(&CHAPTER, |run, scene| {
+            let write_count = run.sim.latest().map_or(0, |write| write.number);
+            for node in run.running_nodes() {
+                let shown = &scene.nodes[node as usize];
+                let keys = run.engine(node).state().iter().count() as u64;
+                assert_eq!(shown.label, keys.to_string());
+                assert_eq!(shown.look == Look::Filled(Color::Fresh), keys > 0 && keys == write_count);
+            }
+        });
+    }
 
     #[test]
     fn burst_waits_for_a_token_and_leaves_in_one_message() {

@@ -66,7 +66,8 @@ fn write_other_value(run: &Run, node: u32) -> Act {
 /// Returns the value that was written less recently, or never, and then the other.
 fn values_by_age(run: &Run) -> [&'static str; 2] {
     let mut values = VALUES;
-    values.sort_by_key(|value| written_at(run, value));
+    // Two writes can have the same time if the figure is paused.
+    values.sort_by_key(|value| run.sim.acts_done().iter().rposition(|timed| is_write_of(value, &timed.act)));
     values
 }
 
@@ -86,8 +87,11 @@ fn value(run: &Run, node: u32) -> Option<&'static str> {
 
 /// Returns the time of the latest write of `value`.
 fn written_at(run: &Run, value: &str) -> Option<Duration> {
-    let is_write = |act: &Act| matches!(act, Act::Set { value: written, .. } if *written == *value);
-    run.sim.acts_done().iter().rfind(|timed| is_write(&timed.act)).map(|timed| timed.at_us)
+    run.sim.acts_done().iter().rfind(|timed| is_write_of(value, &timed.act)).map(|timed| timed.at_us)
+}
+
+fn is_write_of(value: &str, act: &Act) -> bool {
+    matches!(act, Act::Set { value: written, .. } if *written == *value)
 }
 
 fn color_of(run: &Run, flight: &InFlight) -> Option<Color> {
@@ -103,10 +107,11 @@ fn describe(run: &Run, scene: &mut Scene) {
     for node in run.running_nodes() {
         let Some(value) = value(run, node) else { continue };
         let stage_node = &mut scene.nodes[node as usize];
-        stage_node.look =
-            if value == later { Look::Filled(Color::Fresh) } else { Look::Outlined(Color::Rival) };
+        // An earlier write can have the same value.
+        let has_latest = run.sim.has_latest(node) && value == later;
+        stage_node.look = if has_latest { Look::Filled(Color::Fresh) } else { Look::Outlined(Color::Rival) };
         stage_node.label = value.to_owned();
-        if has_replaced_value(run, node) {
+        if has_latest && has_replaced_value(run, node) {
             stage_node.remark = if earlier == VALUES[0] { "was tea" } else { "was coffee" };
         }
         stage_node.description = format!("has “{value}”");
@@ -134,15 +139,27 @@ fn describe(run: &Run, scene: &mut Scene) {
         _ => format!("Nothing has been written.{network}"),
     };
     scene.legend = vec![
-        LegendItem::new(Look::Filled(Color::Fresh), "has the later write"),
-        LegendItem::new(Look::Outlined(Color::Rival), "has the earlier one"),
+        LegendItem::new(Look::Filled(Color::Fresh), "has the latest write"),
+        LegendItem::new(Look::Outlined(Color::Rival), "has an earlier one"),
     ];
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{SEEDS, count};
+    use super::super::testing::{SEEDS, check_random_actions, count, has_seen_latest};
     use super::*;
+
+    #[test]
+    fn colours_and_labels_agree_with_the_stores_after_any_actions() {
+        check_random_actions(&CHAPTER, |run, scene| {
+            for node in run.running_nodes() {
+                let shown = &scene.nodes[node as usize];
+                assert_eq!(shown.label, value(run, node).unwrap_or_default());
+                assert_eq!(shown.look == Look::Filled(Color::Fresh), has_seen_latest(run, node));
+            }
+            assert_eq!(scene.detail.contains("is split"), run.sim.has_cuts());
+        });
+    }
 
     #[test]
     fn sides_disagree_until_the_later_write_wins_everywhere() {

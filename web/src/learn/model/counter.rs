@@ -115,8 +115,21 @@ fn describe(run: &Run, scene: &mut Scene) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{SEEDS, count, finished};
+    use super::super::testing::{SEEDS, check_random_actions, count, finished};
     use super::*;
+
+    #[test]
+    fn labels_and_colours_agree_with_the_counters_after_any_actions() {
+        check_random_actions(&CHAPTER, |run, scene| {
+            let total = run.sim.latest().map_or(0, |write| write.number as i64);
+            for node in run.running_nodes() {
+                let shown = &scene.nodes[node as usize];
+                let terms = shown.label.split(" + ").map(|term| term.parse::<i64>().expect("a number"));
+                assert_eq!(terms.sum::<i64>(), sum(run, node));
+                assert_eq!(shown.look == Look::Filled(Color::Fresh), total > 0 && sum(run, node) == total);
+            }
+        });
+    }
 
     #[test]
     fn sides_count_separately_and_add_up_after_healing() {

@@ -1,7 +1,7 @@
 //! A node that does not respond is suspected first. It is marked as down only if it does not refute that.
 
 use super::chapter::{Chapter, Experiment};
-use super::run::{Rules, Run, Step, after, crash};
+use super::run::{Failure, LATENCY, Rules, Run, Step, after, crash, node_name};
 use super::spread::{time, trail};
 use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look, Scene};
@@ -13,15 +13,15 @@ pub(super) const CHAPTER: Chapter = Chapter {
     name: "health",
     title: "Who has failed?",
     question: "How do the others know that a node has failed?",
-    explanation: "Each round of gossip is also a probe: it tests whether the peer responds. If it does not, the sender asks \
-        other nodes to try. If they fail too, it suspects the node, and gossips the suspicion. Here, the top node loses power, \
+    explanation: "Each round of gossip is also a probe: a test of whether the peer responds. Without a response, the sender asks \
+        other nodes to try. If they fail too, the sender suspects the peer, and gossips the suspicion. Here, the top node loses power, \
         and each peer shows its opinion of that node.",
     experiments: &[
         Experiment { label: "Cut its power", start: |seed| start(seed).with_script([after(400, crash(0))]) },
         Experiment { label: "Pause it briefly", start: pause_briefly },
     ],
-    conclusion: "A slow node looks just like a dead one, so no node can be sure. The suspicion gives it a few seconds to object. \
-        If it responds in time, the suspicion is dropped. Otherwise it is marked as down. This failure detector is based on \
+    conclusion: "A slow node looks just like a dead one, so no node can be sure. A suspected node has a few seconds to object. \
+        If it does so in time, the suspicion is dropped. Otherwise the node is marked as down. This failure detector is based on \
         SWIM.",
     follow_up: "failure",
     difference: "The demo stops a node, whose port then refuses connections. Its peers take that as evidence of a crash, and \
@@ -47,19 +47,6 @@ fn pause_briefly(seed: u64) -> Run {
     ])
 }
 
-/// The node that has failed last, whose status the figure shows, and the time of that failure.
-struct Subject {
-    node: u32,
-    at: Instant,
-}
-
-fn subject(run: &Run) -> Option<Subject> {
-    run.sim.acts_done().iter().rev().find_map(|timed| match timed.act {
-        Act::Pause { node } => Some(Subject { node, at: Instant::ZERO + timed.at_us }),
-        _ => None,
-    })
-}
-
 fn opinion(run: &Run, peer: u32, node: u32) -> Option<Status> {
     run.engine(peer).members().status(run.sim.node(node).id)
 }
@@ -69,7 +56,7 @@ fn peers(run: &Run, node: u32) -> impl Iterator<Item = u32> {
 }
 
 fn is_finished(run: &Run) -> bool {
-    let Some(Subject { node, .. }) = subject(run) else { return true };
+    let Some(Failure { node, .. }) = run.latest_failure else { return true };
     let truth = if run.is_running(node) { Status::Alive } else { Status::Down };
     peers(run, node).all(|peer| opinion(run, peer, node).is_none_or(|status| status == truth))
 }
@@ -84,7 +71,7 @@ fn describe(run: &Run, scene: &mut Scene) {
         LegendItem::new(Look::Hollow, "a peer, with its opinion"),
         LegendItem::new(Look::Filled(Color::Suspect), "a status update, or a request to probe"),
     ];
-    let Some(subject) = subject(run) else {
+    let Some(subject) = run.latest_failure else {
         scene.headline = "All nodes are running".to_owned();
         return;
     };
@@ -115,36 +102,48 @@ fn describe(run: &Run, scene: &mut Scene) {
     describe_progress(run, &subject, scene);
 }
 
-fn describe_progress(run: &Run, subject: &Subject, scene: &mut Scene) {
+fn describe_progress(run: &Run, subject: &Failure, scene: &mut Scene) {
     let count = |status| {
         peers(run, subject.node).filter(|peer| opinion(run, *peer, subject.node) == Some(status)).count()
     };
     let peer_count = peers(run, subject.node).count();
+    let name = node_name(subject.node);
+    if peer_count == 0 {
+        scene.headline = format!("Only {name} is running");
+        scene.detail = "It has no peer that could have an opinion.".to_owned();
+        return;
+    }
     scene.headline = match (count(Status::Down), count(Status::Suspect)) {
         (0, 0) => format!("{} of {peer_count} peers say “alive”", count(Status::Alive)),
         (0, suspecting) => format!("{suspecting} of {peer_count} peers suspect it"),
         (down, _) => format!("{down} of {peer_count} peers say “down”"),
     };
     let since_failure = |at: Instant| time(at.since(subject.at));
+    let is_running = run.is_running(subject.node);
+    let suspicion = match subject.suspected_at {
+        None if is_running => format!("{name} came back before any peer suspected it."),
+        None => format!("No peer has noticed the failure of {name} yet."),
+        // No message can have gone unanswered so soon.
+        Some(at) if at.since(subject.at) < LATENCY => {
+            format!("{name} was suspected because of its previous failure.")
+        }
+        Some(at) => format!("{name} was first suspected after {}.", since_failure(at)),
+    };
     let now = since_failure(run.sim.now());
-    scene.detail = match run.suspected_at.map(since_failure) {
-        None if run.is_running(subject.node) => "It came back before any peer suspected it.".to_owned(),
-        None => "Its peers have not noticed yet.".to_owned(),
-        Some(suspected) if !run.is_at_rest() => format!("It was first suspected after {suspected}."),
-        Some(suspected) if run.is_running(subject.node) => {
-            format!(
-                "It was first suspected after {suspected}, and refuted that. All peers knew within {now}."
-            )
-        }
-        Some(suspected) => {
-            format!("It was first suspected after {suspected}. All peers had marked it as down within {now}.")
-        }
+    let has_result = run.is_at_rest() && subject.suspected_at.is_some();
+    scene.detail = if has_result && is_running && count(Status::Alive) == peer_count {
+        format!("{suspicion} It has refuted that, and all peers knew within {now}.")
+    } else if has_result && !is_running && count(Status::Down) == peer_count {
+        format!("{suspicion} All peers had marked it as down within {now}.")
+    } else {
+        suspicion
     };
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::SEEDS;
+    use super::super::run::NodeAction;
+    use super::super::testing::{SEEDS, check_random_actions};
     use super::*;
 
     /// Returns the opinions of the first peer in turn, and the final scene.
@@ -165,6 +164,44 @@ mod tests {
             assert_eq!(opinions, [Status::Alive, Status::Suspect, Status::Down], "seed {seed}");
             assert_eq!(scene.headline, "5 of 5 peers say “down”", "seed {seed}");
         }
+    }
+
+    #[test]
+    fn suspicion_of_an_earlier_failure_does_not_count_for_the_next() {
+        let mut run = (CHAPTER.experiments[0].start)(1);
+        while !run.scene().headline.contains("suspect") {
+            run.advance(10.0);
+        }
+        run.act(NodeAction::Crash, 3);
+        run.advance(50.0);
+        assert_eq!(run.scene().detail, "No peer has noticed the failure of Node 4 yet.");
+    }
+
+    #[test]
+    fn sentences_agree_with_the_peers_after_any_actions() {
+        check_random_actions(&CHAPTER, |run, scene| {
+            let Some(failure) = run.latest_failure else { return };
+            let opinions: Vec<_> =
+                peers(run, failure.node).map(|peer| opinion(run, peer, failure.node)).collect();
+            let count = |status| opinions.iter().filter(|opinion| **opinion == Some(status)).count();
+            assert!(!scene.headline.contains("of 0"));
+            for (word, status) in
+                [("alive", Status::Alive), ("suspect", Status::Suspect), ("down", Status::Down)]
+            {
+                if scene.headline.contains(word) {
+                    assert!(scene.headline.starts_with(&format!("{} of {} ", count(status), opinions.len())));
+                }
+            }
+            if scene.detail.contains("first suspected") {
+                assert!(failure.suspected_at.expect("a suspicion").since(failure.at) >= LATENCY);
+            }
+            if scene.detail.contains("marked it as down") {
+                assert_eq!(count(Status::Down), opinions.len());
+            }
+            if scene.detail.contains("refuted") {
+                assert_eq!(count(Status::Alive), opinions.len());
+            }
+        });
     }
 
     #[test]

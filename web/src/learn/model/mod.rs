@@ -38,6 +38,7 @@ pub(super) fn find(name: &str) -> Option<usize> {
 mod tests {
     use super::run::NodeAction;
     use super::*;
+    use crate::draw::stage::Look;
     use crate::experiments::model::questions;
     use crate::route::{self, Route, Section};
 
@@ -90,6 +91,23 @@ mod tests {
                 run.finish();
                 assert!(run.scene().is_at_rest, "{}", chapter.name);
             }
+        }
+    }
+
+    #[test]
+    fn spread_of_a_write_agrees_with_the_stores_after_any_actions() {
+        for chapter in [random::CHAPTER, rumor::CHAPTER, tree::CHAPTER, both::CHAPTER] {
+            testing::check_random_actions(&chapter, |run, scene| {
+                let has_write = |node: &u32| testing::has_seen_latest(run, *node);
+                for node in run.running_nodes() {
+                    assert_eq!(scene.nodes[node as usize].look != Look::Hollow, has_write(&node));
+                }
+                let reached_count = run.running_nodes().filter(has_write).count();
+                assert_eq!(scene.headline, format!("{reached_count} of {}", run.running_nodes().count()));
+                if scene.detail.contains("before another node had it") {
+                    assert_eq!((0..run.sim.nodes()).filter(has_write).count(), 1);
+                }
+            });
         }
     }
 

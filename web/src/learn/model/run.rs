@@ -51,14 +51,22 @@ pub(crate) enum NodeAction {
     Revive,
 }
 
+/// A node that has lost power.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Failure {
+    pub node: u32,
+    pub at: Instant,
+    /// When a peer first considered the node suspect or down. It equals `at` if a peer still did so after an earlier failure.
+    pub suspected_at: Option<Instant>,
+}
+
 pub(crate) struct Run {
     pub sim: Sim,
     pub rules: &'static Rules,
     script: VecDeque<Step>,
     next_tick_at: Instant,
     acted_at: Instant,
-    /// When a running node first suspected another, since the latest failure.
-    pub(super) suspected_at: Option<Instant>,
+    pub(super) latest_failure: Option<Failure>,
     is_at_rest: bool,
 }
 
@@ -84,7 +92,7 @@ impl Run {
             script: VecDeque::new(),
             next_tick_at: now + TICK,
             acted_at: now,
-            suspected_at: None,
+            latest_failure: None,
             is_at_rest: false,
         }
     }
@@ -123,17 +131,23 @@ impl Run {
     }
 
     fn on_tick(&mut self) {
-        let is_suspicious =
-            |engine: &Engine<Store>| engine.members().iter().any(|member| member.status == Status::Suspect);
-        if self.suspected_at.is_none() && self.running_nodes().any(|node| is_suspicious(self.engine(node))) {
-            self.suspected_at = Some(self.sim.now());
-        }
+        self.note_suspicion();
         while let Some(act) = self.take_due_step() {
             self.apply(act);
         }
         let is_finished =
             self.script.is_empty() && !self.has_message_of_interest() && (self.rules.is_finished)(self);
         self.is_at_rest = is_finished || self.sim.now() >= self.acted_at + PATIENCE;
+    }
+
+    fn note_suspicion(&mut self) {
+        let Some(failure @ Failure { node, suspected_at: None, .. }) = self.latest_failure else { return };
+        let id = self.sim.node(node).id;
+        let suspects =
+            |peer| matches!(self.engine(peer).members().status(id), Some(Status::Suspect | Status::Down));
+        if (0..self.sim.nodes()).any(suspects) {
+            self.latest_failure = Some(Failure { suspected_at: Some(self.sim.now()), ..failure });
+        }
     }
 
     fn take_due_step(&mut self) -> Option<Act> {
@@ -149,8 +163,9 @@ impl Run {
     }
 
     fn apply(&mut self, act: Act) {
-        if matches!(act, Act::Pause { .. }) {
-            self.suspected_at = None;
+        if let Act::Pause { node } = act {
+            self.latest_failure = Some(Failure { node, at: self.sim.now(), suspected_at: None });
+            self.note_suspicion();
         }
         self.sim.apply(act).expect("a figure offers only actions that are possible");
         self.acted_at = self.sim.now();
@@ -198,7 +213,7 @@ impl Run {
     }
 
     pub(super) fn engine(&self, node: u32) -> &Engine<Store> {
-        self.sim.node(node).engine.expect("the node is running")
+        self.sim.node(node).engine.expect("a figure only pauses its nodes")
     }
 
     pub(super) fn has_message_of_interest(&self) -> bool {

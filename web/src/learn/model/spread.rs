@@ -65,8 +65,10 @@ pub(crate) fn describe(run: &Run, scene: &mut Scene) {
     scene.headline = format!("{} of {}", reach.node_count, run.running_nodes().count());
     scene.detail = "running nodes have the write".to_owned();
     if run.is_at_rest() {
+        let holder_count = (0..run.sim.nodes()).filter(|node| run.sim.has_latest(*node)).count();
         scene.detail += &match reach.node_count {
-            0 if run.sim.latest().is_some() => ". Its writer crashed before another node had it.".to_owned(),
+            0 if holder_count == 1 => ". Its writer crashed before another node had it.".to_owned(),
+            0 if holder_count > 1 => format!(". All {holder_count} nodes that had it have crashed."),
             0 | 1 => ".".to_owned(),
             _ => format!(" after {}.", reach.time()),
         };

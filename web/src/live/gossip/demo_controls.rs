@@ -1,6 +1,8 @@
 //! The buttons of a demo that runs in one process. They need no confirmation, and write only the keys of their topics.
 
 use super::director::{can_direct, request};
+use crate::browser::page;
+use crate::live::model::gossip_tab::failure::experiment_label;
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Choice, Segmented};
 use rumormill_api::demo::Action;
@@ -15,22 +17,27 @@ pub(super) fn topic_controls(
     strategy: Strategy,
     on_strategy: Callback<Strategy>,
 ) -> Html {
-    let primary =
-        |label: &str, action| button(screen, label, action, ActionArguments::default(), ButtonKind::Primary);
+    let primary = |action| {
+        button(screen, experiment_label(action), action, ActionArguments::default(), ButtonKind::Primary)
+    };
     let view = screen.view();
     let stopped = view.queries.gossip.demo.as_ref().and_then(|demo| demo.stopped.last());
     let is_split = view.queries.gossip.demo.as_ref().is_some_and(|demo| !demo.far_side.is_empty());
     let buttons = match (topic, stopped) {
         (Topic::Spread, _) => {
             let arguments = ActionArguments { node: None, strategy: Some(strategy) };
-            let write = button(screen, "Write", Action::Write, arguments, ButtonKind::Plain);
-            html! { <>{ primary("Race all three", Action::Race) }{ write }</> }
+            let write =
+                button(screen, experiment_label(Action::Write), Action::Write, arguments, ButtonKind::Plain);
+            html! { <>{ primary(Action::Race) }{ write }</> }
         }
-        (Topic::Bucket, _) => primary("Write nine times at once", Action::Burst),
-        (Topic::Counter, _) => primary("+1 on every node", Action::Count),
-        (Topic::Config, _) if is_split => primary("Heal the network", Action::Heal),
-        (Topic::Config, _) => primary("Write A, then B", Action::Compete),
-        (Topic::Health, None) => primary("Crash a node", Action::CrashOne),
+        (Topic::Bucket, _) => primary(Action::Burst),
+        (Topic::Counter, _) => primary(Action::Count),
+        (Topic::Config, _) if is_split => {
+            button(screen, "Heal the network", Action::Heal, ActionArguments::default(), ButtonKind::Primary)
+        }
+        (Topic::Config, _) => primary(Action::Compete),
+        (Topic::Room, _) => Html::default(),
+        (Topic::Health, None) => primary(Action::CrashOne),
         (Topic::Health, Some(node)) => {
             let arguments = ActionArguments { node: Some(node.clone()), strategy: None };
             button(screen, &format!("Restart {node}"), Action::Restart, arguments, ButtonKind::Primary)
@@ -81,6 +88,7 @@ fn button(
     arguments: ActionArguments,
     kind: ButtonKind,
 ) -> Html {
-    let onclick = request(screen, action, arguments);
+    // On a phone, the buttons are below the stage.
+    let onclick = request(screen, action, arguments).reform(|()| page::to_top());
     html! { <Button label={label.to_owned()} {kind} idle={!can_direct(screen)} testid={format!("gossip-{}", action.id())} {onclick} /> }
 }

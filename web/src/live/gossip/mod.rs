@@ -10,7 +10,9 @@ mod cluster_controls;
 mod overview_stage;
 mod state_tab;
 mod tab;
+mod room_tab;
 
 pub(super) use overview_stage::OverviewStage;
+pub(super) use room_tab::RoomTab;
 pub(super) use state_tab::StateTab;
 pub(super) use tab::GossipTab;

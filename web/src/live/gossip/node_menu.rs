@@ -56,7 +56,7 @@ fn demo_items(screen: &Screen, member: &NodeId, strategy: Strategy) -> Vec<MenuI
         Some(Topic::Bucket) => Action::Burst,
         Some(Topic::Counter) => Action::Count,
         Some(Topic::Config) => Action::Compete,
-        Some(Topic::Spread | Topic::Health) | None => Action::Write,
+        Some(Topic::Spread | Topic::Health | Topic::Room) | None => Action::Write,
     };
     let mut write = item("Write here", "stage-write", write_action);
     if topic == Some(Topic::Health) || screen.link.key.is_some() {
@@ -65,7 +65,8 @@ fn demo_items(screen: &Screen, member: &NodeId, strategy: Strategy) -> Vec<MenuI
         let on = screen.on.clone();
         write.onclick = write.onclick.reform(move |()| on.emit(Msg::Open(link.clone())));
     }
-    let mut items = vec![write];
+    // In the room, the phones write.
+    let mut items = if topic == Some(Topic::Room) { Vec::new() } else { vec![write] };
     if view.node() != Some(member) {
         let action = if topic == Some(Topic::Health) { Action::CrashOne } else { Action::Stop };
         items.push(item("Crash", "stage-crash", action));

@@ -30,6 +30,7 @@ pub(super) fn process_controls(screen: &Screen, topic: Topic) -> Html {
             buttons.write("+1", vec![Command::Increment { key: COUNTER_KEY.to_owned(), by: 1 }])
         }
         Topic::Config => buttons.write("Write", set_next_numbers(&view, CONFIG_KEY, 1)),
+        Topic::Room => return Html::default(),
         Topic::Health => return html! { <p>{ "To crash a node, kill its process." }</p> },
     };
     html! {

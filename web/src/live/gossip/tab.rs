@@ -9,7 +9,8 @@ use super::race_view::race_view;
 use crate::browser::page;
 use crate::draw::stage::Stage;
 use crate::draw::views::ViewKind;
-use crate::live::model::gossip_tab::gossip_focus::topic;
+use crate::live::model::gossip_tab::failure::describe_failure;
+use crate::live::model::gossip_tab::gossip_focus::{shows_routes, topic};
 use crate::live::model::gossip_tab::race::Race;
 use crate::live::model::gossip_tab::scenes::{Subject, gossip_scene};
 use crate::live::model::sources::requests::Outcome;
@@ -39,6 +40,10 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let set_strategy = strategy.setter();
     let on_strategy = Callback::from(move |selected| set_strategy.set(selected));
     let is_in_one_process = matches!(view.demo_kind(), Some(DemoKind::Shop | DemoKind::InProcess));
+    let demo = view.queries.gossip.demo.as_ref();
+    let failure = demo.and_then(describe_failure);
+    let has_room = demo.is_some_and(|demo| demo.has_room);
+    let topics = Topic::ALL.into_iter().filter(|topic| has_room || *topic != Topic::Room);
     let item = |topic: Topic| {
         if shown != Some(topic) {
             return closed_topic(screen, topic);
@@ -53,6 +58,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
                 <h2>{ title(topic) }</h2>
                 <p data-testid="gossip-explanation">{ explanation(topic, is_in_one_process) }</p>
                 { controls }
+                <p class="gossip-failure" role="status" data-testid="gossip-failure">{ failure.clone() }</p>
                 if screen.api.is_some() && screen.admin_api().is_none() {
                     <p>{ "Experiments and faults need the admin role." }</p>
                 }
@@ -71,7 +77,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     </div>
                 }
                 if view.demo_kind().is_some() {
-                    <ol class="gossip-topics" aria-label="Topics">{ for Topic::ALL.map(item) }</ol>
+                    <ol class="gossip-topics" aria-label="Topics">{ for topics.map(item) }</ol>
                 }
                 if let Some(text) = error(&view) { <p class="field-error" role="alert" data-testid="gossip-error">{ text }</p> }
                 { join_hint(screen) }
@@ -84,7 +90,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
     }
 }
 
-fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html {
+pub(super) fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html {
     let shown = Rc::clone(screen);
     let scene = Callback::from(move |moment| {
         let subject = match (topic, &shown.link.key) {
@@ -104,8 +110,7 @@ fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html 
     let experiment_number = view.queries.gossip.experiment().map_or(0, |experiment| experiment.number);
     let subject = format!("{} {experiment_number}", screen.link);
     let route = view.queries.gossip.latest.as_ref();
-    let can_replay =
-        topic.is_none_or(|topic| topic == Topic::Spread) && route.is_some_and(|route| route.stops.len() > 1);
+    let can_replay = shows_routes(topic) && route.is_some_and(|route| route.stops.len() > 1);
     html! {
         <Stage {scene} {subject} menu={node_menu(screen, strategy)} canvas={screen.canvas.clone()} is_active={screen.is_active} is_dark={screen.is_dark}>
             if can_replay { <Button label="Replay" kind={ButtonKind::Quiet} testid="stage-replay" onclick={replay} /> }
@@ -174,10 +179,11 @@ fn title(topic: Topic) -> &'static str {
         Topic::Counter => "Counter",
         Topic::Config => "Configuration",
         Topic::Health => "Node health",
+        Topic::Room => "Phones in the room",
     }
 }
 
-fn explanation(topic: Topic, is_in_one_process: bool) -> &'static str {
+pub(super) fn explanation(topic: Topic, is_in_one_process: bool) -> &'static str {
     match topic {
         Topic::Spread if is_in_one_process => {
             "There is no leader. Click any node to write there, and watch how the others find out."
@@ -193,6 +199,7 @@ fn explanation(topic: Topic, is_in_one_process: bool) -> &'static str {
             "Two nodes set the same key while the network is split. When it heals, the later write wins everywhere."
         }
         Topic::Config => "Any node can set the key, and the latest write wins everywhere.",
+        Topic::Room => "Your phone becomes a node. Start a rumor, and watch it reach the room.",
         Topic::Health => {
             "Each node forms its own view of a failed peer: it suspects the peer, and then marks it as down."
         }

@@ -2,15 +2,16 @@
 //! sans-I/O state machine that uses no browser APIs, so it can be tested natively.
 
 use super::protocol::{
-    Change, CurrentValue, End, Instruction, Join, LastChange, MemberStatus, NodeToken, Report, Traffic,
-    WriteResult,
+    Change, CurrentValue, End, Instruction, Join, MemberStatus, NodeToken, Report, Traffic, WriteResult,
 };
-use crate::reserved::{is_reserved, visible_key_count};
+use crate::reserved::visible_key_count;
+use rumormill_api::room::{Arrival, RUMOR_KEY};
+use rumormill_api::sample::WriteId;
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, Kind,
-    LinkId, NodeId, Output, State, Status, Store, Value,
+    LinkId, Output, State, Status, Store, Value,
 };
 use std::collections::VecDeque;
 use std::mem;
@@ -21,6 +22,9 @@ const REPORT_EVERY_US: u64 = 250_000;
 /// Maximum size of a value that is reported to the page, in bytes of JSON. The page shows only one line, so a
 /// longer value is replaced by an ellipsis.
 const VALUE_BYTES_MAX: usize = 4_096;
+
+/// Number of facts that the member keeps. They must cover one batch of its first sync, which may contain the rumor.
+const FACTS_MAX: usize = 8_192;
 
 /// An input to the member, from the page, a socket or the timer.
 #[derive(Debug)]
@@ -64,18 +68,11 @@ pub struct Machine {
     tokens: Vec<NodeToken>,
     actions: VecDeque<Action>,
     error: Option<String>,
-    last_change: Option<KeyChange>,
+    arrival: Option<Arrival>,
     end: Option<End>,
     /// Whether the engine has produced any output since the last status report.
     has_unreported_output: bool,
     reported_at: Instant,
-}
-
-/// A changed key, and the peer that sent the change.
-#[derive(Clone, Debug)]
-struct KeyChange {
-    key: Key,
-    from: Option<NodeId>,
 }
 
 impl Machine {
@@ -212,8 +209,8 @@ impl Machine {
                 Output::Event(Event::Stopped) => {
                     self.end.get_or_insert(End::Left);
                 }
-                Output::Event(Event::Changed { key, from, .. }) if !is_reserved(key.as_str()) => {
-                    self.last_change = Some(KeyChange { key, from })
+                Output::Event(Event::Changed { key, .. }) if key.as_str() == RUMOR_KEY => {
+                    self.arrival = read_arrival(engine.state(), &key)
                 }
                 _ => {}
             }
@@ -244,10 +241,7 @@ impl Machine {
             sent: Traffic { messages: sent.messages, bytes: sent.bytes },
             received: Traffic { messages: received.messages, bytes: received.bytes },
             refutations: stats.refutations,
-            last_change: self.last_change.clone().map(|KeyChange { key, from }| {
-                let value = engine.state().get(&key).next().map(|reading| text(&reading));
-                LastChange { key: key.as_str().to_owned(), value, from }
-            }),
+            arrival: self.arrival.clone(),
             end: self.end.clone(),
         };
         self.send_report(&Report::Status(Box::new(status)));
@@ -274,8 +268,18 @@ fn create_engine(join: Join, now: Instant) -> Result<Engine<Store>, String> {
         return Err("no node address is known".to_owned());
     }
     let seed = generation ^ u64::from(hash_name(name.as_str()));
-    Engine::new(config, Store::new(name, Generation(generation)), seed, now)
-        .map_err(|error| error.to_string())
+    let store = Store::new(name, Generation(generation));
+    let mut engine = Engine::new(config, store, seed, now).map_err(|error| error.to_string())?;
+    engine.record_facts(FACTS_MAX, now);
+    Ok(engine)
+}
+
+/// Returns the write that has changed the rumor last, unless the key has no value.
+fn read_arrival(store: &Store, key: &Key) -> Option<Arrival> {
+    let value = store.register(key)?;
+    let changes = store.facts_after(0).filter_map(|record| WriteId::of_change(&record.fact, key.as_str()));
+    let (write, from) = changes.last()?;
+    Some(Arrival { write, from: from.cloned(), rumor: serde_json::from_str(value.to_raw().get()).ok() })
 }
 
 /// Hashes the member's name, so that tabs that start in the same millisecond get different random seeds.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::live::fixtures::id;
+use rumormill_api::room::{PhoneNumber, Rumor};
 use rumormill_core::{Generation, Tuning};
 use std::collections::BTreeMap;
 
@@ -294,5 +295,26 @@ fn reserved_keys_are_replicated_but_not_shown() {
     let status = pair.member();
     assert_eq!(status.store, pair.node.state().version().hash.0);
     assert_eq!(status.keys, 1);
-    assert_eq!(status.last_change.as_ref().unwrap().key, "color");
+}
+
+#[test]
+fn rumor_is_reported_with_its_write_and_sender_despite_other_writes() {
+    let mut pair = Pair::new();
+    let rumor = Rumor { text: 1, phone: PhoneNumber(4), nonce: 7 };
+    let text = serde_json::to_string(&rumor).unwrap();
+    for key in [RUMOR_KEY, "z"] {
+        pair.node.set(&Key::new(key).unwrap(), Value::Json(text.as_str().into()), None, pair.now).unwrap();
+    }
+    pair.join("c", "tab-1");
+    pair.pass(3);
+    let write = WriteId { writer: pair.node.state().writer().clone(), sequence: 1 };
+    assert_eq!(pair.member().arrival, Some(Arrival { write, from: Some(id("n1")), rumor: Some(rumor) }));
+
+    pair.send(Instruction::Write { id: 1, key: RUMOR_KEY.into(), change: Change::Set("1".into(), None) });
+    let own = pair.member().arrival.clone().unwrap();
+    assert_eq!((own.write.writer.node, own.from, own.rumor), (id("tab-1"), None, None));
+
+    pair.node.delete(&Key::new(RUMOR_KEY).unwrap(), pair.now);
+    pair.pass(3);
+    assert_eq!(pair.member().arrival, None);
 }

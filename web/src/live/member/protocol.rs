@@ -1,5 +1,6 @@
 //! The messages between the page and the worker that runs this tab's member. They are encoded with postcard.
 
+use rumormill_api::room::Arrival;
 use rumormill_core::{Incarnation, Kind, NodeId, Status, Tuning};
 use serde::{Deserialize, Serialize};
 
@@ -120,8 +121,8 @@ pub struct MemberStatus {
     pub refutations: u64,
     /// The reason for the latest link failure, if the member has no open link.
     pub error: Option<String>,
-    /// The latest change to the member's store.
-    pub last_change: Option<LastChange>,
+    /// The write that the member has for the key of a room's rumors.
+    pub arrival: Option<Arrival>,
     /// The reason why the member stopped, if it has.
     pub end: Option<End>,
 }
@@ -131,16 +132,6 @@ pub struct MemberStatus {
 pub struct Traffic {
     pub messages: u64,
     pub bytes: u64,
-}
-
-/// A change to the member's store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LastChange {
-    pub key: String,
-    /// The key's current value as JSON text, or `None` if it has no value.
-    pub value: Option<String>,
-    /// The peer that sent the change, or `None` for a local write.
-    pub from: Option<NodeId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

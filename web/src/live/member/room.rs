@@ -1,23 +1,24 @@
-//! The page that phones open in audience mode (`rumormill demo --room`). The phone joins the cluster, and its
-//! screen turns blue when its store changes.
+//! The page that phones open in audience mode (`rumormill demo --room`). The phone joins the cluster, starts rumors, and reports
+//! to the room which rumor it has.
 
-use super::protocol::{LastChange, MemberStatus};
 use super::tab::{BrowserNode, WorkerEvent};
 use crate::browser::http::{self, Response};
 use crate::browser::page;
-use crate::browser::time::{Timeout, random_u32};
+use crate::browser::time::{Timeout, now_ms, random_u32};
 use crate::live::dial::credentials;
 use crate::ui::{Button, ButtonKind};
 use rumormill_api::exact::Command;
-use rumormill_api::room::Seat;
+use rumormill_api::room::{
+    Arrival, PhoneNumber, PhoneReport, REPORT_INTERVAL_MS, RUMOR_KEY, RUMOR_TEXTS, Rumor, Seat,
+};
+use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// Time for which the screen stays blue, in milliseconds. The colour resets so that the next update is
-/// visible too.
+/// Time for which the screen stays blue, in milliseconds. The colour resets so that the next rumor is visible too.
 const HIGHLIGHT_MS: u32 = 5_000;
 
-/// Maximum number of seed nodes for one phone.
-const NODES_MAX: u32 = 2;
+/// Time after which a request to the room is repeated, in milliseconds.
+const RETRY_MS: u32 = 2_000;
 
 /// Returns the audience-mode token from the URL fragment, if there is one.
 pub fn token() -> Option<String> {
@@ -28,32 +29,41 @@ pub fn token() -> Option<String> {
 #[derive(Debug)]
 pub struct Room {
     tab: BrowserNode,
-    is_refused: bool,
+    /// Assigned by the room in response to the first report.
+    number: Option<PhoneNumber>,
+    refusal: Option<Refusal>,
+    /// The latest report that was sent, unless it must be repeated.
+    sent_report: Option<PhoneReport>,
+    /// The time of that report, in milliseconds.
+    sent_ms: f64,
+    /// Present until the room has responded to the latest request.
+    retry_timer: Option<Timeout>,
     /// While the screen is blue, the timer that resets it.
     highlight_timer: Option<Timeout>,
-    /// Rejoins when the URL fragment changes. A new demo's URL differs only in its fragment, so the browser
-    /// does not reload the page.
+    /// A new demo's URL differs only in its fragment, so the browser does not reload the page itself.
     _other_code: crate::browser::Listener,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Refusal {
+    InvalidCode,
+    Full,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// The server responded to the request for a seat (the parameters for joining).
+    /// The response to the request for a seat (the parameters for joining).
     Seat(Option<Response>),
+    /// The response to a report.
+    Reported(Option<Response>),
+    /// The latest request has failed, or its response is overdue.
+    Retry,
     /// A message from the member's worker, with that worker's sequence number.
     Tab((u64, WorkerEvent)),
-    /// The user pressed the button that starts a rumor.
-    Rumor,
+    /// The user has chosen the rumor with this index.
+    Start(u8),
     /// The timer that resets the blue screen has expired.
     Fade,
-}
-
-fn request_seat(link: &html::Scope<Room>) {
-    link.send_future(async {
-        Msg::Seat(
-            http::request("GET", &format!("room/{}/seat", token().unwrap_or_default()), None, None).await,
-        )
-    });
 }
 
 impl Component for Room {
@@ -61,67 +71,82 @@ impl Component for Room {
     type Properties = ();
 
     fn create(ctx: &Context<Self>) -> Self {
-        let link = ctx.link().clone();
-        request_seat(&link);
-        let tab = BrowserNode::new(link.callback(Msg::Tab));
-        Self {
-            tab,
-            is_refused: false,
+        let mut room = Self {
+            tab: BrowserNode::new(ctx.link().callback(Msg::Tab)),
+            number: None,
+            refusal: None,
+            sent_report: None,
+            sent_ms: 0.0,
+            retry_timer: None,
             highlight_timer: None,
-            _other_code: page::on_hash_change(move |_| request_seat(&link)),
-        }
+            _other_code: page::on_hash_change(|_| page::reload()),
+        };
+        room.send_due_request(ctx);
+        room
     }
 
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
-            Msg::Seat(response) => self.is_refused = self.join(response).is_none(),
+            Msg::Seat(response) => {
+                if let Some(seat) = self.read_response(response)
+                    && self.tab.badge().is_none()
+                {
+                    self.join(seat);
+                }
+            }
+            Msg::Reported(response) => self.number = self.read_response(response).or(self.number),
+            Msg::Retry => {
+                self.retry_timer = None;
+                self.sent_report = None;
+            }
             Msg::Tab((generation, event)) => {
-                let last_change =
-                    |tab: &BrowserNode| tab.status().and_then(|status| status.last_change.clone());
-                let before = last_change(&self.tab);
+                let before = self.arrival().cloned();
                 self.tab.on_event(generation, event);
-                if last_change(&self.tab).is_some_and(|last_change| Some(last_change) != before) {
+                if self.arrival().is_some_and(|arrival| Some(arrival) != before.as_ref()) {
                     let link = ctx.link().clone();
                     self.highlight_timer =
                         Some(Timeout::new(HIGHLIGHT_MS, move || link.send_message(Msg::Fade)));
                 }
             }
-            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 }, None)),
+            Msg::Start(text) => self.start_rumor(text),
             Msg::Fade => self.highlight_timer = None,
         }
+        self.send_due_request(ctx);
         true
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
         let status = self.tab.status();
-        let member = status.filter(|status| !status.linked.is_empty() && !self.is_refused);
-        let (title, text) = match (member, self.tab.failure()) {
-            (Some(MemberStatus { last_change: Some(LastChange { key, value, from }), .. }), _) => (
-                from.as_ref()
-                    .map_or("You started a rumor".to_owned(), |from| format!("Received from {from}")),
-                value
-                    .as_ref()
-                    .map_or_else(|| format!("{key} was deleted"), |value| format!("{key} = {value}")),
-            ),
-            (Some(_), _) => {
-                ("You are a node".into(), "This screen turns blue when it receives an update.".into())
-            }
-            _ if self.is_refused => (
+        let seat = if self.refusal.is_none() { self.number.zip(self.host()) } else { None };
+        let (title, text) = match (self.refusal, seat, self.tab.failure()) {
+            (Some(Refusal::InvalidCode), ..) => (
                 "This code is not valid".into(),
                 "Its demo may have ended. Scan the code that is shown now.".into(),
             ),
-            (None, Some(why)) => ("This page cannot join the cluster".into(), why.into()),
+            (Some(Refusal::Full), ..) => ("The room is full".into(), String::new()),
+            (_, Some((number, _)), _) => describe(self.arrival(), number),
+            (.., Some(why)) => ("This page cannot join the cluster".into(), why.into()),
             _ if status.is_some_and(|status| status.error.is_some()) => {
                 ("No connection".into(), "Retrying. If the demo was restarted, scan its new code.".into())
             }
             _ => ("Joining…".into(), String::new()),
         };
+        let button = |(index, text): (u8, &'static str)| {
+            let onclick = ctx.link().callback(move |()| Msg::Start(index));
+            html! { <Button label={text} kind={ButtonKind::Plain} testid={format!("room-rumor-{index}")} {onclick} /> }
+        };
+        let is_highlighted = seat.is_some() && self.highlight_timer.is_some();
         html! {
-            <main class={classes!("room", member.and(self.highlight_timer.as_ref()).map(|_| "has-update"))} data-testid="room">
-                <div role="status"><h1>{ title }</h1><p class="room-message">{ text }</p></div>
-                if let Some(member) = member {
-                    <Button label="Start a rumor" kind={ButtonKind::Primary} testid="room-rumor" onclick={ctx.link().callback(|()| Msg::Rumor)} />
-                    <p>{ format!("You are {}, one of {} members.", member.name, member.active) }</p>
+            <main class={classes!("room", is_highlighted.then_some("has-update"))} data-testid="room">
+                if let Some((number, host)) = seat {
+                    <p class="room-name">{ "You are " }<b data-testid="room-name">{ number.name() }</b>{ format!(", connected to {host}") }</p>
+                }
+                <div class="room-message" role="status"><h1>{ title }</h1><p>{ text }</p></div>
+                if seat.is_some() {
+                    <div class="room-rumors" role="group" aria-labelledby="room-start">
+                        <p id="room-start">{ "Start a rumor" }</p>
+                        { for (0..).zip(RUMOR_TEXTS).map(button) }
+                    </div>
                 }
             </main>
         }
@@ -129,18 +154,94 @@ impl Component for Room {
 }
 
 impl Room {
-    /// Joins through randomly chosen nodes, so that phones are spread over the cluster. Returns `None` if the
-    /// response contains no valid seat.
-    fn join(&mut self, response: Option<Response>) -> Option<()> {
-        let Some(Response { status: 200, body }) = response else { return None };
-        let Seat { cluster, badge, tuning, nodes } = serde_json::from_str(&body).ok()?;
-        let room = page::own_socket_address()?;
-        let token = token()?;
-        let first = random_u32() / 2;
-        let at = (0..nodes.min(NODES_MAX))
-            .map(|offset| format!("{room}/room/{token}/{}/gossip", (first + offset) % nodes));
+    /// Returns the phone's relay, or else any node to which it has a link.
+    fn host(&self) -> Option<&NodeId> {
+        let status = self.tab.status()?;
+        status.host.as_ref().or(status.linked.first())
+    }
+
+    fn arrival(&self) -> Option<&Arrival> {
+        self.tab.status()?.arrival.as_ref()
+    }
+
+    /// Requests a seat if the phone has none, or else reports its state if that has changed or is due again.
+    fn send_due_request(&mut self, ctx: &Context<Self>) {
+        if self.retry_timer.is_some() || self.refusal.is_some() {
+            return;
+        }
+        if let Some(badge) = self.tab.badge().map(str::to_owned) {
+            let Some(host) = self.host().cloned() else { return };
+            let report = PhoneReport { host, arrival: self.arrival().cloned() };
+            if self.sent_report.as_ref() == Some(&report)
+                && now_ms() < self.sent_ms + REPORT_INTERVAL_MS as f64
+            {
+                return;
+            }
+            let body = serde_json::to_string(&report).expect("serialising a report should not fail");
+            self.sent_report = Some(report);
+            self.sent_ms = now_ms();
+            ctx.link().send_future(async move {
+                Msg::Reported(http::request("POST", &route("report"), Some(&badge), Some(&body)).await)
+            });
+        } else {
+            ctx.link()
+                .send_future(async { Msg::Seat(http::request("GET", &route("seat"), None, None).await) });
+        }
+        let link = ctx.link().clone();
+        self.retry_timer = Some(Timeout::new(RETRY_MS, move || link.send_message(Msg::Retry)));
+    }
+
+    /// Returns the body of a successful response. After other responses than a refusal, the timer repeats the request.
+    fn read_response<T: serde::de::DeserializeOwned>(&mut self, response: Option<Response>) -> Option<T> {
+        let Response { status, body } = response?;
+        match status {
+            200 => {
+                let value = serde_json::from_str(&body).ok()?;
+                self.retry_timer = None;
+                return Some(value);
+            }
+            // The files of the dashboard respond to an unknown path, and accept only `GET`.
+            404 | 405 => self.refusal = Some(Refusal::InvalidCode),
+            409 => self.refusal = Some(Refusal::Full),
+            _ => {}
+        }
+        None
+    }
+
+    fn join(&mut self, Seat { cluster, badge, tuning, seeds }: Seat) {
+        let base = page::own_socket_address().unwrap_or_default();
+        let urls = seeds.iter().map(|number| format!("{base}/{}", route(&format!("{number}/gossip"))));
         credentials::set_badge(Some(badge));
-        self.tab.join(cluster, at.collect(), tuning);
-        Some(())
+        self.tab.join(cluster, urls.collect(), tuning);
+    }
+
+    fn start_rumor(&self, text: u8) {
+        let Some(phone) = self.number else { return };
+        let rumor = Rumor { text, phone, nonce: random_u32() };
+        let value = serde_json::to_value(rumor).expect("serialising a rumor should not fail");
+        self.tab.write(0, &Command::Set { key: RUMOR_KEY.into(), value: value.into() }, None);
+    }
+}
+
+fn route(name: &str) -> String {
+    format!("room/{}/{name}", token().unwrap_or_default())
+}
+
+/// Returns the title and the text of a phone that is connected.
+fn describe(arrival: Option<&Arrival>, own: PhoneNumber) -> (String, String) {
+    let Some(Arrival { from, rumor, write }) = arrival else {
+        return ("No rumor yet".into(), "This screen turns blue when one arrives.".into());
+    };
+    let Some((quote, starter)) = rumor.and_then(|rumor| Some((rumor.quote()?, rumor.phone))) else {
+        return (
+            "A write has arrived".into(),
+            format!("It is from {}, and is not a rumor.", write.writer.node),
+        );
+    };
+    match from {
+        Some(from) if starter != own => {
+            (quote, format!("{} started it, and {from} passed it on to you.", starter.name()))
+        }
+        _ => (quote, "You started it.".into()),
     }
 }

@@ -150,6 +150,11 @@ impl BrowserNode {
         self.status.as_ref()
     }
 
+    /// Returns the credential with which the member has joined.
+    pub(in crate::live) fn badge(&self) -> Option<&str> {
+        self.join.as_ref().map(|join| join.badge.as_str())
+    }
+
     /// Returns the error that stopped the member or prevented it from starting.
     pub(in crate::live) fn failure(&self) -> Option<&str> {
         self.failure.as_deref()

@@ -15,7 +15,7 @@ const START_US: u64 = 1_800_000_000_000_000;
 const TICK_MS: u64 = 200;
 
 pub(super) struct Dashboard {
-    server: Server,
+    pub server: Server,
     pub view: View,
     pub demand: Demand<'static>,
     socket: u64,
@@ -90,6 +90,10 @@ impl Dashboard {
     }
 
     fn request(&mut self, method: &str, route: &str) -> String {
+        self.try_request(method, route).unwrap_or_else(|failure| panic!("{route}: {failure:?}"))
+    }
+
+    pub(super) fn try_request(&mut self, method: &str, route: &str) -> Result<String, ServerEvent> {
         let host = format!("{}{DOMAIN}", self.node);
         let request =
             PageMessage::Request { host, method: method.into(), route: route.into(), body: "{}".into() };
@@ -97,8 +101,8 @@ impl Dashboard {
         for _ in 0..200 {
             self.tick();
             match self.response.take() {
-                Some(ServerEvent::Text(body)) => return body,
-                Some(failure) => panic!("{route}: {failure:?}"),
+                Some(ServerEvent::Text(body)) => return Ok(body),
+                Some(failure) => return Err(failure),
                 None => {}
             }
         }

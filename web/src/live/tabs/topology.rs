@@ -55,6 +55,11 @@ pub(in crate::live) fn topology(screen: &Rc<Screen>, requested: ViewKind) -> Htm
 
 fn caption(screen: &Screen, kind: ViewKind) -> Html {
     let view = screen.view();
+    if let Some(key) = &screen.link.key
+        && !screen.claims.covers(key)
+    {
+        return format!("The key {key} is outside the scope of this token.").into();
+    }
     let by_health = Link { key: None, ..screen.link.clone() };
     let replicas = if kind == ViewKind::Matrix { None } else { view.queries.replicas.as_ref() };
     let key = replicas.map(|replicas| {

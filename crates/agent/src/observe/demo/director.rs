@@ -1,6 +1,7 @@
 //! Performs the actions of the Gossip tab, and restores the settings that an experiment has changed.
 
 use super::machines::{DemoError, Machines};
+use super::overrides::Overrides;
 use super::plan::{self, Participants, Settings, Step, Wait};
 use crate::keys::convert;
 use crate::keys::write::Condition;
@@ -9,22 +10,23 @@ use crate::request::{Request, Session, WriteKey};
 use crate::{Agent, LOG_TARGET};
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{
-    ActionArguments, COUNTER_KEY, DemoStatus, Experiment, SPREAD_KEY, StrategyWrite, larger_side,
+    ActionArguments, COUNTER_KEY, DemoStatus, Experiment, Failure, FailureCause, SPREAD_KEY, StrategyWrite,
+    WAIT_MAX_MS, larger_side,
 };
 use rumormill_api::sample::WriteId;
 use rumormill_api::stopped::Stopped;
-use rumormill_core::store::{Fact, Key};
-use rumormill_core::{Instant, State, Status, Strategy, Tuning};
+use rumormill_core::store::Key;
+use rumormill_core::{Instant, State, Status, Strategy};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 const STEP_INTERVAL_MS: u64 = 100;
 
-/// The interval at which the driver calls [`Director::advance`] while an experiment is running.
-pub const STEP_INTERVAL: Duration = Duration::from_millis(STEP_INTERVAL_MS);
+/// The interval at which an idle director looks for nodes that have left.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Time after which an experiment stops waiting for the nodes, in milliseconds. The tree never repairs a lost write.
-const WAIT_MAX_MS: u64 = 30_000;
+/// Number of writes whose strategy the status lists. A dashboard can still be showing those of the previous experiment.
+const WRITES_MAX: usize = 8;
 
 /// Runs one experiment at a time. A fault does not interrupt it, but another experiment does.
 #[derive(Debug, Default)]
@@ -34,13 +36,16 @@ pub struct Director {
     steps: VecDeque<Step>,
     /// The time that the first step has waited, in milliseconds.
     waited_ms: u64,
-    /// The settings that each node had before the running experiment.
-    saved_tuning: BTreeMap<usize, Tuning>,
+    /// The settings that the running experiment has changed, by node.
+    overrides: BTreeMap<usize, Overrides>,
+    /// The sum that the counter has once all increments of the experiments have spread.
+    counter_total: i64,
 }
 
 impl Director {
-    pub fn is_running(&self) -> bool {
-        !self.steps.is_empty()
+    /// Returns the time after which the driver calls [`Director::advance`].
+    pub fn interval(&self) -> Duration {
+        if self.is_running() { Duration::from_millis(STEP_INTERVAL_MS) } else { IDLE_INTERVAL }
     }
 
     /// Applies a fault, or starts an experiment. `own` is the node that has received the action.
@@ -55,6 +60,10 @@ impl Director {
         arguments: ActionArguments,
         own: usize,
     ) -> Result<(), DemoError> {
+        // The second click of a double click must not crash another node.
+        if action == Action::CrashOne && arguments.node.is_none() && self.running_action() == Some(action) {
+            return Ok(());
+        }
         let running = running_nodes(machines).await;
         let chosen = choose_node(machines, action, &arguments, own, &running)?;
         match action {
@@ -85,17 +94,20 @@ impl Director {
     pub async fn advance(&mut self, machines: &mut impl Machines) {
         while let Some(step) = self.steps.pop_front() {
             if let Step::Wait(wait) = step
-                && self.waited_ms < WAIT_MAX_MS
                 && !self.has_ended(machines, wait).await
             {
-                self.waited_ms += STEP_INTERVAL_MS;
-                self.steps.push_front(step);
-                break;
+                if self.waited_ms < WAIT_MAX_MS {
+                    self.waited_ms += STEP_INTERVAL_MS;
+                    self.steps.push_front(step);
+                    break;
+                }
+                self.record_failure(FailureCause::TimedOut);
             }
             self.waited_ms = 0;
             if let Err(error) = self.perform_step(machines, step).await {
                 // The visitor may have crashed the writer.
                 tracing::info!(target: LOG_TARGET, %error, "the experiment has ended early");
+                self.record_failure(FailureCause::Error(error.to_string()));
                 self.abandon_steps(machines).await;
             }
         }
@@ -107,6 +119,10 @@ impl Director {
 
     /// Ends the running experiment, if there is one.
     pub async fn interrupt(&mut self, machines: &mut impl Machines) {
+        self.status.failure = None;
+        if self.is_running() {
+            self.record_failure(FailureCause::Interrupted);
+        }
         self.abandon_steps(machines).await;
         self.restore_settings(machines).await;
     }
@@ -133,6 +149,19 @@ impl Director {
         machines.publish(self.status.clone());
     }
 
+    fn is_running(&self) -> bool {
+        !self.steps.is_empty()
+    }
+
+    fn running_action(&self) -> Option<Action> {
+        let experiment = self.status.experiment.as_ref()?;
+        self.is_running().then_some(experiment.action)
+    }
+
+    fn record_failure(&mut self, cause: FailureCause) {
+        self.status.failure = Some(Failure { action: self.experiment().action, cause });
+    }
+
     async fn start(
         &mut self,
         machines: &mut impl Machines,
@@ -143,41 +172,57 @@ impl Director {
         let number = self.status.experiment.as_ref().map_or(1, |previous| previous.number + 1);
         let steps = plan::steps(action, strategy, nodes, number)?;
         self.interrupt(machines).await;
+        // A repeated click starts the experiment again, which is not a failure.
+        self.status.failure.take_if(|failure| failure.action == action);
         let initial_sum = match action {
-            Action::Count => Some(call(machines, nodes.chosen, |agent, _| read_sum(agent)).await?),
+            Action::Count => Some(self.read_counter_total(machines).await),
             _ => None,
         };
         let measured_steps = steps.iter().skip_while(|step| !matches!(step, Step::Begin));
         let write_count = measured_steps.filter(|step| matches!(step, Step::Write { .. })).count() as u64;
-        self.status.experiment = Some(Experiment {
-            action,
-            number,
-            is_running: true,
-            started_us: None,
-            initial_sum,
-            write_count,
-            writes: Vec::new(),
-        });
+        self.status.experiment =
+            Some(Experiment { action, number, is_running: true, started_us: None, initial_sum, write_count });
+        if let Some(sum) = initial_sum {
+            self.counter_total = sum.saturating_add_unsigned(write_count);
+        }
         self.steps = steps.into();
         self.advance(machines).await;
         Ok(())
     }
 
+    /// Returns the sum of all increments. While some are still spreading, no single node may have it.
+    async fn read_counter_total(&self, machines: &impl Machines) -> i64 {
+        let mut greatest = None;
+        for index in 0..machines.names().len() {
+            greatest = greatest.max(call(machines, index, |agent, _| read_sum(agent)).await.ok());
+        }
+        let greatest = greatest.unwrap_or(0);
+        let has_converged = !machines.is_split() && self.has_ended(machines, Wait::SameWrites).await;
+        if has_converged { greatest } else { greatest.max(self.counter_total) }
+    }
+
     async fn perform_step(&mut self, machines: &mut impl Machines, step: Step) -> Result<(), DemoError> {
         match step {
-            Step::Configure(settings) => self.configure(machines, settings).await?,
+            Step::Configure(settings) => self.configure(machines, Some(settings)).await?,
             Step::Begin => {
                 let &node = running_nodes(machines).await.first().ok_or(Stopped)?;
-                let now = call(machines, node, |agent, now| agent.engine().state().unix(now)).await?;
-                self.experiment().started_us = Some(now.as_micros());
+                self.experiment().started_us =
+                    Some(call(machines, node, |agent, now| unix_us(agent, now)).await?);
             }
             Step::Write { node, key, change } => {
+                if call(machines, node, |_, _| ()).await.is_err() {
+                    return Err(DemoError::NotRunning(machines.names()[node].clone()));
+                }
                 let session = machines.session(node).ok_or(Stopped)?;
                 WriteKey { key: key.to_owned(), change, condition: Condition::Always }.run(session).await?;
             }
             Step::Announce { node, strategy } => {
                 if let Some(write) = call(machines, node, |agent, _| latest_own_write(agent)).await? {
-                    self.experiment().writes.push(StrategyWrite { strategy, write });
+                    let experiment = self.experiment().number;
+                    if self.status.writes.len() == WRITES_MAX {
+                        self.status.writes.remove(0);
+                    }
+                    self.status.writes.push(StrategyWrite { experiment, strategy, write, replaced_us: None });
                 }
             }
             Step::Crash { node } => machines.crash(node).await,
@@ -198,12 +243,36 @@ impl Director {
         }
     }
 
-    async fn configure(&mut self, machines: &impl Machines, settings: Settings) -> Result<(), DemoError> {
-        for index in running_nodes(machines).await {
-            let current = call(machines, index, |agent, _| agent.engine().config().tuning).await?;
-            let saved = *self.saved_tuning.entry(index).or_insert(current);
-            let tuning = settings.apply_to(saved);
-            call(machines, index, move |agent, now| agent.engine_mut(now).tune(tuning, now)).await??;
+    /// Replaces the experiment's settings on all running nodes. Without `settings`, they get their own back.
+    async fn configure(
+        &mut self,
+        machines: &impl Machines,
+        settings: Option<Settings>,
+    ) -> Result<(), DemoError> {
+        for index in 0..machines.names().len() {
+            let previous = self.overrides.get(&index).copied();
+            // One call reads and writes the settings, so that no change by a user comes in between.
+            let replace = move |agent: &mut Agent, now| {
+                let current = agent.engine().config().tuning;
+                let own = previous.map_or(current, |previous| previous.remove_from(current));
+                let applied = settings.map_or(own, |settings| settings.apply_to(own));
+                agent
+                    .engine_mut(now)
+                    .tune(applied, now)
+                    .map(|()| (Overrides { own, applied }, unix_us(agent, now)))
+            };
+            let Ok(outcome) = call(machines, index, replace).await else {
+                // A node that has stopped restarts with the demo's settings.
+                self.overrides.remove(&index);
+                continue;
+            };
+            let (overrides, at_us) = outcome?;
+            self.overrides.insert(index, overrides);
+            for write in &mut self.status.writes {
+                if write.strategy != overrides.applied.strategy {
+                    write.replaced_us.get_or_insert(at_us);
+                }
+            }
         }
         Ok(())
     }
@@ -212,20 +281,19 @@ impl Director {
     async fn abandon_steps(&mut self, machines: &mut impl Machines) {
         let steps = std::mem::take(&mut self.steps);
         self.waited_ms = 0;
-        if matches!(steps.front(), Some(Step::Wait(Wait::Agreement { .. }))) {
-            // Another strategy completes this write.
-            self.experiment().writes.pop();
-        }
         if steps.iter().any(|step| matches!(step, Step::SetSplit(false))) {
             set_split(machines, false).await;
         }
     }
 
     async fn restore_settings(&mut self, machines: &impl Machines) {
-        for (index, tuning) in std::mem::take(&mut self.saved_tuning) {
-            // The settings were valid before. A node that has stopped restarts with the demo's settings.
-            let _ = call(machines, index, move |agent, now| agent.engine_mut(now).tune(tuning, now)).await;
+        if self.overrides.is_empty() {
+            return;
         }
+        if let Err(error) = self.configure(machines, None).await {
+            self.record_failure(FailureCause::Error(error.to_string()));
+        }
+        self.overrides.clear();
     }
 
     fn experiment(&mut self) -> &mut Experiment {
@@ -364,14 +432,12 @@ fn read_sum(agent: &Agent) -> i64 {
     entry.value.0.get().parse().unwrap_or(0)
 }
 
+fn unix_us(agent: &Agent, now: Instant) -> u64 {
+    agent.engine().state().unix(now).as_micros()
+}
+
 fn latest_own_write(agent: &Agent) -> Option<WriteId> {
-    let mut latest = None;
-    for record in agent.engine().state().facts_after(0) {
-        if let Fact::Changed { key, write: Some((writer, sequence)), from: None, .. } = &record.fact
-            && key.as_str() == SPREAD_KEY
-        {
-            latest = Some((writer, *sequence));
-        }
-    }
-    latest.map(|(writer, sequence)| WriteId { writer: writer.clone(), sequence })
+    let facts = agent.engine().state().facts_after(0);
+    let changes = facts.filter_map(|record| WriteId::of_change(&record.fact, SPREAD_KEY));
+    changes.filter(|(_, sender)| sender.is_none()).map(|(write, _)| write).last()
 }

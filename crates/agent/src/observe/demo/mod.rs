@@ -4,8 +4,9 @@
 //! implement [`Machines`]. The dashboard only starts an experiment, so the settings are restored even if it is closed.
 
 mod machines;
+mod overrides;
 mod plan;
 mod director;
 
-pub use director::{Director, STEP_INTERVAL};
+pub use director::Director;
 pub use machines::{DemoError, Machines};

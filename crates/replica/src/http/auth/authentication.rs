@@ -202,10 +202,7 @@ impl Authenticator {
     }
 
     /// Returns the name in the badge that a browser client presents, if the badge is valid.
-    pub(crate) fn browser_client_name<'a>(
-        &self,
-        mut protocols: impl Iterator<Item = &'a str>,
-    ) -> Option<NodeId> {
+    pub fn browser_client_name<'a>(&self, mut protocols: impl Iterator<Item = &'a str>) -> Option<NodeId> {
         protocols.find_map(|word| badge::verify_browser_credential(word, self.proofs.as_deref()))
     }
 

@@ -251,7 +251,7 @@ pub(crate) struct DemoArgs {
     /// Run each node in its own process
     #[arg(id = "processes", long = "processes")]
     pub(crate) process_per_node: bool,
-    /// Print a QR code that lets phones on this network join the cluster [default: this machine's address and
+    /// Show a QR code that lets phones on this network join the cluster and start rumors [default: this machine's address and
     /// the port after the last node's]
     #[arg(id = "room", long = "room", value_name = "ADDRESS")]
     #[arg(conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]

@@ -1,7 +1,7 @@
 //! Receives the dashboard's actions, and performs them on nodes in this process.
 
 use super::cluster::DemoCluster;
-use rumormill_agent::observe::demo::{DemoError, Director, Machines, STEP_INTERVAL};
+use rumormill_agent::observe::demo::{DemoError, Director, Machines};
 use rumormill_agent::request::Session;
 use rumormill_api::demo::Action;
 use rumormill_api::demo::gossip::{DemoStatus, larger_side};
@@ -31,13 +31,12 @@ pub(super) async fn next_request(
     director: &mut Director,
     machines: &mut impl Machines,
 ) -> Option<DemoRequest> {
-    while director.is_running() {
-        match timeout(STEP_INTERVAL, requests.recv()).await {
+    loop {
+        match timeout(director.interval(), requests.recv()).await {
             Ok(request) => return request,
             Err(_) => director.advance(machines).await,
         }
     }
-    requests.recv().await
 }
 
 pub(super) async fn is_running(node: &NodeHandle) -> bool {
@@ -68,6 +67,9 @@ impl Machines for DemoCluster {
     async fn restart(&mut self, index: usize, seed: usize) -> Result<(), DemoError> {
         let node = self.start_node(index, seed).await;
         self.nodes[index] = node.map_err(|error| DemoError::Restart(error.into()))?;
+        if let Some(room) = &self.room {
+            room.replace_node(index, &self.nodes[index]);
+        }
         Ok(())
     }
 

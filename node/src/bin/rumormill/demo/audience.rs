@@ -6,7 +6,8 @@ use crate::support::exit::ExitError;
 use anstyle::{Ansi256Color, Style};
 use anyhow::Context;
 use qrcode::render::unicode::Dense1x2;
-use qrcode::{EcLevel, QrCode};
+use qrcode::{Color, EcLevel, QrCode};
+use rumormill_api::room::Invitation;
 use rumormill_node::http::Room;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use tokio::net::TcpListener;
@@ -44,6 +45,10 @@ pub(crate) async fn open_listener(
          {address} is open to the network without TLS until the demo stops. Anyone who has or intercepts\n\
          the link can join and read and write this demo's keys. The API and the dashboard are not exposed."
     );
+    let is_dark: Vec<bool> = code.to_colors().into_iter().map(|color| color == Color::Dark).collect();
+    let invitation = Invitation { link, code: is_dark.chunks(code.width()).map(<[bool]>::to_vec).collect() };
+    let controls = cluster.controls.as_ref().expect("a demo in one process has controls");
+    controls.invitation.set(invitation).expect("a demo opens one room");
     Ok(room)
 }
 

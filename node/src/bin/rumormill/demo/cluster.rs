@@ -8,10 +8,11 @@ use rumormill_api::demo::{DemoKind, DemoView};
 use rumormill_core::{NodeId, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::{Client, ClientError};
-use rumormill_node::http::{DemoControls, DemoRequest};
+use rumormill_node::http::{DemoControls, DemoRequest, Room};
 use rumormill_node::trust::Keys;
 use rumormill_node::{Faults, Node, NodeBuilder, NodeHandle};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 
 /// The name and listen address of a demo node.
@@ -46,6 +47,7 @@ pub(crate) struct DemoCluster {
     /// The network of the nodes that have controls.
     pub(super) network: Faults,
     pub(super) is_split: bool,
+    pub(super) room: Option<Room>,
 }
 
 impl DemoCluster {
@@ -57,7 +59,17 @@ impl DemoCluster {
         keys: Option<Keys>,
     ) -> Self {
         let network = Faults::new();
-        Self { specs, tuning, pages, keys, nodes: Vec::new(), controls: None, network, is_split: false }
+        Self {
+            specs,
+            tuning,
+            pages,
+            keys,
+            nodes: Vec::new(),
+            controls: None,
+            network,
+            is_split: false,
+            room: None,
+        }
     }
 
     /// Lets the dashboard control the nodes that start later. Returns the receiver of its actions.
@@ -70,6 +82,8 @@ impl DemoCluster {
             status: watch::Sender::default(),
             requests: sender,
             stage: watch::Sender::default(),
+            audience: watch::Sender::default(),
+            invitation: Arc::default(),
         });
         requests
     }

@@ -11,6 +11,7 @@ use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use rumormill_api::Role;
 use rumormill_api::demo::DemoKind;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_node::NodeHandle;
 use rumormill_node::http::DemoRequest;
 use rumormill_node::trust::Keys;
@@ -36,10 +37,9 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     }
     let pid = std::process::id();
     print_nodes(&cluster.specs, |_| pid);
-    let _room = match args.audience_address {
-        Some(address) => Some(audience::open_listener(address, &cluster).await?),
-        None => None,
-    };
+    if let Some(address) = args.audience_address {
+        cluster.room = Some(audience::open_listener(address, &cluster).await?);
+    }
     announce_dashboard(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
         () = signals::wait_for_termination() => Ok(()),
@@ -136,11 +136,13 @@ pub(crate) async fn announce_dashboard(
     keys: Option<&Keys>,
 ) -> anyhow::Result<()> {
     let client = client(&specs[0], keys)?;
+    let topic =
+        if args.audience_address.is_some() { Some(Topic::Room) } else { scenarios::topic(args.scenario) };
     // Login codes are single-use, so the printed link and the browser each get their own.
     let link = async || {
         let code = dashboard::create_login_code(&client, Role::Admin, None, Some(LINK_LIFETIME)).await;
         let code = code.map_err(connect::explain_client_error)?;
-        anyhow::Ok(dashboard::format_link(client.url(), code.as_deref(), scenarios::topic(args.scenario)))
+        anyhow::Ok(dashboard::format_link(client.url(), code.as_deref(), topic))
     };
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {

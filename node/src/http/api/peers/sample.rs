@@ -12,7 +12,9 @@ use axum::Json;
 use hyper::StatusCode;
 use rumormill_agent::observe::{QueryError, take_sample, to_json, to_reply};
 use rumormill_api::Role;
+use rumormill_api::demo::gossip::DemoStatus;
 use rumormill_api::exact::Reply;
+use rumormill_api::room::RUMOR_KEY;
 use rumormill_api::sample::{self, Sample, SampleRequest};
 use serde::Deserialize;
 
@@ -56,7 +58,14 @@ async fn read_sample(
     let source = QueriedMember::cached(reader, &request.member, cache).await?;
     let Some(peer) = source.peer() else {
         let mut sample = take_sample(&source, request).await?;
-        sample.demo = reader.node().0.demo.as_ref().map(|demo| demo.status.borrow().clone());
+        if let Some(demo) = &reader.node().0.demo {
+            let has_room = demo.audience.borrow().is_some();
+            sample.demo = Some(DemoStatus { has_room, ..demo.status.borrow().clone() });
+            // The reports contain the values of this key.
+            if request.key.as_deref() == Some(RUMOR_KEY) {
+                sample.room = demo.audience.borrow().clone();
+            }
+        }
         return Ok(sample);
     };
     let path = format!("trace/sample?request={}", query_value(to_json(request).0.get()));

@@ -31,7 +31,7 @@ async fn enter_embedded(browser: &Browser, dashboard: &FileServer, run: &str) {
 
 #[tokio::test]
 async fn embedded_card_is_only_a_figure_and_an_embedded_step_opens_its_section() {
-    let server = FileServer::start(&settings::dist(), "/");
+    let server = FileServer::start_with_clean_urls(&settings::dist(), "/course/rumormill/");
     let browser = Browser::start().await;
     for run in ["card=tree".to_owned(), format!("{}#/cards?card=tree", server.url())] {
         enter_embedded(&browser, &server, &run).await;

@@ -1,44 +1,112 @@
 //! Audience mode (`demo --room`), in which phones join the cluster with a restricted token.
 
-use super::page::{LIMIT, open_second_tab, wait_for_element};
+use super::page::{count, texts, wait_for_count, wait_for_element, wait_for_text};
+use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
-use rumormill_e2e::{Browser, Cluster, until};
+use reqwest::{Client, Method};
+use rumormill_e2e::{Browser, Cluster, Viewport, shell};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+const PHONE_COUNT: usize = 12;
+
+async fn start_room() -> Cluster {
+    Cluster::with_key(3, &["--room", "127.0.0.1:0"]).await
+}
+
+async fn wait_for_title(screen: &Browser, parts: &[&str]) {
+    screen.slow_text(".stage-title", |text| parts.iter().all(|part| text.contains(part))).await;
+}
 
 #[tokio::test]
-async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
-    let cluster = Cluster::with_key(2, &["--room", "127.0.0.1:0"]).await;
-    let link = until("the link", LIMIT, async || {
-        cluster.output().iter().find_map(|line| Some(line.split_once("Room: ")?.1.to_owned()))
-    })
+async fn projected_page_shows_twelve_phones_receive_a_rumor_also_after_sleeping() {
+    let cluster = start_room().await;
+    let screen = Browser::start().await;
+    // Without motion, the page leaves the cores to the phones.
+    screen.viewport(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    screen.open(&cluster.printed("Dashboard: ").await).await;
+    wait_for_element(&screen, &by_testid("room-code")).await;
+    let link = screen.script("return document.querySelector('[data-testid=room-code]').href", vec![]).await;
+    assert_eq!(link, cluster.printed("Room: ").await);
+    let link = link.as_str().expect("a link");
+
+    let phones = Browser::start().await;
+    let mut tabs = Vec::new();
+    let mut names = Vec::new();
+    phones.open(&cluster.url(0)).await;
+    for _ in 0..PHONE_COUNT {
+        tabs.push(phones.open_in_new_tab(link).await);
+        names.push(phones.slow_text(&by_testid("room-name"), |name| !name.is_empty()).await);
+    }
+    assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), PHONE_COUNT);
+    wait_for_title(&screen, &["3 nodes and 12 phones"]).await;
+
+    let starter = &names[PHONE_COUNT - 1];
+    click(&phones, "room-rumor-0").await;
+    wait_for_text(&phones, "room", &["The exam is cancelled", "You started it"]).await;
+    wait_for_title(
+        &screen,
+        &["12 of 12 phones have heard it", &format!("“The exam is cancelled”, from {starter}")],
+    )
     .await;
+    wait_for_count(
+        &screen,
+        "[data-testid=stage-node][data-look=filled][data-from]",
+        3 + PHONE_COUNT as u64 - 1,
+    )
+    .await;
+    assert_eq!(count(&screen, &format!("[data-member={starter}][data-from]")).await, 0);
+    with_axe(&screen).await;
+    check(&screen, "room-screen").await;
+
+    phones.switch_to(&tabs[0]).await;
+    wait_for_text(&phones, "room", &["The exam is cancelled", &format!("{starter} started it")]).await;
+    with_axe(&phones).await;
+    check(&phones, "room").await;
+    phones.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
+    phones.switch_to(&tabs[1]).await;
+    click(&phones, "room-rumor-1").await;
+    wait_for_title(&screen, &["11 of 11 phones have heard it", "cake"]).await;
+    assert!(!texts(&screen, &by_testid("stage-node")).await.concat().contains(&names[0]));
+
+    phones.switch_to(&tabs[0]).await;
+    phones.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
+    wait_for_title(&screen, &["12 of 12 phones have heard it", "cake"]).await;
+    wait_for_text(&phones, "room", &["cake", &format!("{} started it", names[1])]).await;
+}
+
+#[tokio::test]
+async fn token_of_a_room_grants_nothing_else_and_a_report_needs_a_badge() {
+    let cluster = start_room().await;
+    let link = cluster.printed("Room: ").await;
     let (room, token) = link.split_once("#room=").expect("a token");
-    let browser = Browser::start().await;
-    browser.open(&link).await;
-    browser.text("[data-testid=room]", |text| text.contains("one of 3 members")).await;
-    with_axe(&browser).await;
-    check(&browser, "room").await;
-    browser.click("[data-testid=room-rumor]").await;
-    browser.text("[data-testid=room]", |text| text.contains("You started")).await;
-
-    open_second_tab(&browser).await;
-    wait_for_element(&browser, "[data-testid=room].has-update").await;
-    browser
-        .text("[data-testid=room]", |text| text.contains("Received from n") && text.contains("rumors = 1"))
-        .await;
-
-    let status = async |url: String| {
-        reqwest::Client::new().get(url).bearer_auth(token).send().await.expect("the request failed").status()
+    let send = async |method: Method, url: String, bearer: &str| {
+        let request = Client::new().request(method.clone(), url).bearer_auth(bearer);
+        let request = if method == Method::POST { request.json(&json!({ "host": "n1" })) } else { request };
+        request.send().await.expect("the request failed")
     };
     for path in [
         "api/v1/keys",
+        "api/v1/demo/room",
         "metrics",
         "observe",
         "gossip",
         "room/guessed/seat",
         "room/guessed/0/gossip",
         &format!("room/{token}/0/observe"),
+        &format!("room/{token}/3/gossip"),
     ] {
-        assert_eq!(status(format!("{room}{path}")).await, 404, "{path}");
+        assert_eq!(send(Method::GET, format!("{room}{path}"), token).await.status(), 404, "{path}");
     }
-    assert_eq!(status(format!("{}api/v1/keys", cluster.url(0))).await, 401);
+    assert_eq!(send(Method::GET, format!("{}api/v1/keys", cluster.url(0)), token).await.status(), 401);
+    let reader = shell("rumormill token --role read");
+    assert_eq!(send(Method::GET, format!("{}api/v1/demo/room", cluster.url(0)), &reader).await.status(), 403);
+
+    let seat: Value =
+        send(Method::GET, format!("{room}room/{token}/seat"), "").await.json().await.expect("a seat");
+    let badge = seat["badge"].as_str().expect("a badge");
+    let (name, _) = badge.split_once('.').expect("a proof");
+    for (bearer, status) in [(token, 401), (name, 401), (badge, 200)] {
+        assert_eq!(send(Method::POST, format!("{room}room/{token}/report"), bearer).await.status(), status);
+    }
 }

@@ -203,7 +203,7 @@ async fn scenario_opens_its_topic_and_the_visitor_crashes_and_restarts_a_node() 
     let (cluster, browser) = open_demo(3, &["--scenario", "counter"]).await;
     wait_for_labels(&browser, &["300"; 3]).await;
     press_button(&browser, "count").await;
-    wait_for_result(&browser, &["The sum is 303 on all 3 nodes", "After 3 increments"]).await;
+    wait_for_result(&browser, &["The sum is 303 on all 3 nodes", "After 3 more increments"]).await;
     wait_for_all_nodes(&cluster, "counters/demo%2Fhits", "value", json!(303)).await;
 
     open_topic(&browser, "health").await;

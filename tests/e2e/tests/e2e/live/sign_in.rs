@@ -10,7 +10,7 @@ use super::page::{
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
-use rumormill_e2e::{Browser, Cluster, Server, free_address, shell, until};
+use rumormill_e2e::{Browser, Certificate, Cluster, Server, free_address, shell, until};
 use rumormill_testkit::cluster::cluster_name;
 use serde_json::json;
 
@@ -172,6 +172,40 @@ async fn static_host_signs_in_by_token_and_by_link() {
 }
 
 #[tokio::test]
+async fn failover_to_another_machine_uses_https_and_asks_for_a_sign_in() {
+    // The demo creates the cluster key.
+    drop(Cluster::with_key(1, &[]).await);
+    let certificate = Certificate::self_signed();
+    let start = async |name: &str, seeds: &[&str]| {
+        let address = free_address();
+        // This is a spelling of 127.0.0.1 that the nodes and the page take for the name of another machine.
+        let host = address.replace("127.0.0.1", "0x7f000001");
+        let advertised = format!("http://{host}");
+        let arguments =
+            [&["--name", name, "--advertise", &advertised], &certificate.flags()[..], seeds].concat();
+        (Server::node(&address, &arguments).await, host)
+    };
+    let (first, first_host) = start("a", &[]).await;
+    let (_second, second_host) = start("b", &["--join", &first.url()]).await;
+
+    let browser = Browser::start().await;
+    browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true })).await;
+    browser.open(&format!("https://{}/", first_host.replace("0x7f000001", "a.example"))).await;
+    wait_for_state(&browser, "sign-in").await;
+    let token = shell("rumormill token --role admin");
+    sign_in(&browser, &token, "role admin").await;
+    wait_for_text(&browser, "status-chip", &["2 nodes"]).await;
+
+    drop(first);
+    wait_for_text(&browser, "live-sign-in", &[&format!("https://{second_host}")]).await;
+    assert_eq!(count(&browser, &by_testid("live-content-area")).await, 0, "the data is no longer shown");
+    sign_in(&browser, &token, "role admin").await;
+    wait_for_connected_node(&browser, "b").await;
+    set_in_page(&browser, "color", "teal").await;
+    wait_for_value(&browser, "color", "teal").await;
+}
+
+#[tokio::test]
 async fn hints_work_for_named_cluster_and_for_rejected_origin() {
     // The demo creates the cluster key.
     drop(Cluster::with_key(1, &[]).await);
@@ -254,10 +288,7 @@ async fn role_and_scope_limit_what_a_session_sees_and_does() {
 #[tokio::test]
 async fn dashboard_link_for_secured_cluster_works_once() {
     let cluster = Cluster::with_key(3, &["--interval-ms", "250", "--probe-ms", "400"]).await;
-    let link = until("the dashboard's link", LIMIT, async || {
-        cluster.output().iter().find_map(|line| line.strip_prefix("Dashboard: ").map(str::to_owned))
-    })
-    .await;
+    let link = cluster.printed("Dashboard: ").await;
     assert!(link.contains("#code="), "{link}");
     let browser = Browser::start().await;
     browser.open(&link).await;

@@ -47,7 +47,11 @@ pub(super) struct Hop<'a> {
 
 impl<'a> Cast<'a> {
     pub(super) fn new(view: &'a View, rows: &'a [MemberRow], moment: Moment) -> Self {
-        let rows: Vec<&MemberRow> = rows.iter().filter(|row| row.is_expected()).collect();
+        Self::of(view, rows.iter().filter(|row| row.is_expected()).collect(), moment)
+    }
+
+    /// Creates a scene with exactly these members.
+    pub(super) fn of(view: &'a View, rows: Vec<&'a MemberRow>, moment: Moment) -> Self {
         let mut cast = Self {
             view,
             state: &view.queries.gossip,

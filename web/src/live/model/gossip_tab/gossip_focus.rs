@@ -11,6 +11,11 @@ pub fn topic(link: &Link, view: &View) -> Option<Topic> {
     (link.tab == Tab::Gossip && view.demo_kind().is_some() && link.key.is_none()).then_some(link.topic)
 }
 
+/// Returns `true` if the Gossip tab follows single writes under this topic.
+pub fn shows_routes(topic: Option<Topic>) -> bool {
+    matches!(topic, None | Some(Topic::Spread | Topic::Room))
+}
+
 /// Returns `true` if Overview draws the stage. The shop has its own picture.
 pub fn has_stage_in_overview(view: &View) -> bool {
     view.demo_kind() != Some(DemoKind::Shop) && view.expected_members().nth(QUERIED_MAX).is_none()
@@ -36,7 +41,7 @@ pub fn focus<'a>(link: &'a Link, view: &View) -> Option<Focus<'a>> {
             Some(Focus {
                 key: topic.map_or(link.key.as_deref(), |topic| topic.key()),
                 member: link.member.as_ref(),
-                shows_routes: topic.is_none_or(|topic| topic == Topic::Spread),
+                shows_routes: shows_routes(topic),
                 takes_samples: true,
             })
         }

@@ -1,6 +1,7 @@
 //! Tests the scenes of the stage, against the simulated nodes of the demo where five nodes suffice.
 
-use super::gossip_focus::focus;
+use super::failure::describe_failure;
+use super::gossip_focus::{focus, shows_routes};
 use super::race::Race;
 use super::scenes::{Subject, gossip_scene};
 use crate::draw::shapes::Color;
@@ -16,18 +17,18 @@ use rumormill_api::ArrivalView;
 use rumormill_api::demo::gossip::Topic;
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};
 use rumormill_core::store::ChangeCause;
-use rumormill_core::{LimiterConfig, Status, Strategy};
+use rumormill_core::{LimiterConfig, Status, Strategy, Tuning};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// A dashboard whose Gossip tab is open.
-struct Visitor {
-    dashboard: Dashboard,
+pub(super) struct Visitor {
+    pub dashboard: Dashboard,
     subject: Subject<'static>,
 }
 
 impl Visitor {
-    fn new(subject: Subject<'static>) -> Self {
+    pub(super) fn new(subject: Subject<'static>) -> Self {
         let mut visitor = Self { dashboard: Dashboard::start(0), subject };
         visitor.open(subject);
         visitor
@@ -35,7 +36,7 @@ impl Visitor {
 
     fn open(&mut self, subject: Subject<'static>) {
         let (key, shows_routes) = match subject {
-            Subject::Topic(topic) => (topic.key(), topic == Topic::Spread),
+            Subject::Topic(topic) => (topic.key(), shows_routes(Some(topic))),
             Subject::Key(key) => (Some(key), true),
             Subject::LatestWrite => (None, true),
             Subject::OwnState => (None, false),
@@ -45,7 +46,7 @@ impl Visitor {
         self.dashboard.wait(2);
     }
 
-    fn scene(&self) -> Scene {
+    pub(super) fn scene(&self) -> Scene {
         scene_of(&self.dashboard.view, self.subject, self.dashboard.now_ms, false)
     }
 
@@ -59,7 +60,7 @@ impl Visitor {
         (0..seconds * 5).map(next_scene).collect()
     }
 
-    fn configure(&mut self, name: &str, changes: Value) {
+    pub(super) fn configure(&mut self, name: &str, changes: Value) {
         let dashboard = &mut self.dashboard;
         for request in
             dashboard.view.queries.configure(vec![id(name)], changes.as_object().unwrap(), dashboard.now_ms)
@@ -74,13 +75,17 @@ impl Visitor {
         self.dashboard.send(&Outgoing::Command(Request::new(1, command)));
     }
 
+    fn failure(&self) -> Option<String> {
+        describe_failure(self.dashboard.view.queries.gossip.demo.as_ref()?)
+    }
+
     fn settings(&self) -> Vec<(Strategy, LimiterConfig)> {
         let readings = self.dashboard.view.queries.gossip.readings.values().flatten();
         readings.map(|reading| (reading.sample.strategy, reading.sample.limiter)).collect()
     }
 }
 
-fn scene_of(view: &View, subject: Subject<'_>, now_ms: u64, is_still: bool) -> Scene {
+pub(super) fn scene_of(view: &View, subject: Subject<'_>, now_ms: u64, is_still: bool) -> Scene {
     let rows = members::rows(view, now_ms);
     gossip_scene(view, &rows, subject, Moment { now_ms: now_ms as f64, is_still })
 }
@@ -258,6 +263,84 @@ fn demo_restores_the_settings_without_a_dashboard_and_after_an_interruption() {
         assert_eq!(visitor.settings(), before, "{actions:?}");
         assert_eq!(visitor.scene().split_before, None, "{actions:?}");
     }
+}
+
+#[test]
+fn settings_that_a_user_changes_during_an_experiment_stay() {
+    for action in ["compete", "count", "race", "burst"] {
+        let mut visitor = Visitor::new(Subject::LatestWrite);
+        let tuning =
+            |visitor: &Visitor| visitor.dashboard.server.read_engine(1, |engine| engine.config().tuning);
+        let before = tuning(&visitor).unwrap();
+        visitor.dashboard.perform(action);
+        visitor.configure("n2", json!({ "fanout": 3, "arity": 4 }));
+        visitor.dashboard.wait(20);
+        assert_eq!(tuning(&visitor), Some(Tuning { fanout: 3, arity: 4, ..before }), "{action}");
+    }
+}
+
+#[test]
+fn experiment_reports_a_timeout_a_crashed_writer_and_an_interruption() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Config));
+    visitor.watch("compete", 1);
+    visitor.watch("stop?node=n4", 3);
+    let restored = "The nodes have their own settings again.";
+    assert_eq!(
+        visitor.failure(),
+        Some(format!("“Write A, then B” ended early: n4 is not running. {restored}"))
+    );
+
+    visitor.watch("reset", 5);
+    assert_eq!(visitor.failure(), None);
+    visitor.watch("burst", 1);
+    visitor.watch("count", 1);
+    assert_eq!(visitor.failure().as_deref(), Some("“Write nine times at once” was interrupted."));
+
+    visitor.dashboard.wait(10);
+    for node in ["n1", "n2", "n3", "n4", "n5"] {
+        visitor.configure(node, json!({ "fanout": 0, "interval_us": 3_600_000_000_u64 }));
+    }
+    visitor.dashboard.wait(2);
+    visitor.open(Subject::Topic(Topic::Spread));
+    assert_story(&visitor.watch("write?strategy=random", 45), &["1 of 5 nodes", "s. Mixed strategies"]);
+    assert_eq!(
+        visitor.failure(),
+        Some(format!("“Write” gave up waiting for some nodes after 30 s. {restored}"))
+    );
+}
+
+#[test]
+fn route_that_another_strategy_has_finished_is_mixed() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Spread));
+    visitor.watch("split", 1);
+    assert_story(&visitor.watch("write?strategy=tree", 6), &["Binary tree"]);
+    visitor.dashboard.wait(30);
+    assert_story(&visitor.watch("heal", 12), &["s. Mixed strategies"]);
+}
+
+#[test]
+fn double_clicks_count_twice_and_crash_one_node() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Counter));
+    visitor.dashboard.perform("count");
+    assert_story(&visitor.watch("count", 15), &["The sum is 10 on all 5 nodes. After 5 more increments"]);
+
+    visitor.dashboard.perform("crash-one");
+    visitor.watch("crash-one", 2);
+    assert_eq!(visitor.dashboard.view.queries.gossip.demo.as_ref().unwrap().stopped, [id("n2")]);
+}
+
+#[test]
+fn node_that_has_left_can_be_restarted() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Spread));
+    visitor.dashboard.try_request("POST", "members/n3/leave").unwrap();
+    visitor.dashboard.wait(2);
+    assert!(visitor.dashboard.view.queries.gossip.is_stopped(&id("n3")));
+}
+
+#[test]
+fn node_beyond_a_split_is_not_called_down() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Health));
+    assert_story(&visitor.watch("split", 40), &["as down, although it is running beyond the split"]);
 }
 
 #[test]

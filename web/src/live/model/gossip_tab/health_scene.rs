@@ -79,7 +79,16 @@ fn narrate(cast: &mut Cast<'_>, subject: usize) {
     let knowing = cast.count(KNOWS);
     let unaware = cast.count(Look::Hollow) - usize::from(cast.scene.nodes[subject].look == Look::Hollow);
     let peers = suspecting + knowing + unaware;
-    let (headline, detail) = if knowing == peers && peers > 0 {
+    let is_running = cast.is_running(subject);
+    let (headline, detail) = if is_running {
+        let place = if cast.scene.split_before.is_some() { " beyond the split" } else { "" };
+        let (count, opinion) = if knowing > 0 {
+            (knowing, format!("have marked {name} as down"))
+        } else {
+            (suspecting, format!("suspect {name}"))
+        };
+        (format!("{count} of {peers}"), format!("peers {opinion}, although it is running{place}"))
+    } else if knowing == peers && peers > 0 {
         let knowers =
             if peers == 1 { "Its peer knows".to_owned() } else { format!("All {peers} peers know") };
         (

@@ -79,6 +79,7 @@ fn lane(strategy: Strategy, route: Option<&Measurement>, is_running: bool) -> La
         return Lane { strategy, result: result.to_owned(), remark: String::new(), marks: Vec::new() };
     };
     let result = match route.duration_us() {
+        _ if route.has_outlasted_strategy() => "no result".to_owned(),
         _ if !route.has_ended => "spreading…".to_owned(),
         Some(duration_us) if route.stops.len() > 1 => span_with_error(duration_us, route.error_us()),
         _ => "no result".to_owned(),
@@ -121,7 +122,8 @@ fn heights(stops: &[Stop]) -> Vec<f64> {
 
 fn verdict(random: Option<&Measurement>, tree: Option<&Measurement>) -> String {
     let complete_us = |route: &Measurement| {
-        let has_missed_nodes = route.stops.len() < 2 || route.lacking_count() > 0;
+        let has_missed_nodes =
+            route.stops.len() < 2 || route.lacking_count() > 0 || route.has_outlasted_strategy();
         if has_missed_nodes { None } else { route.duration_us() }
     };
     let (Some(random), Some(tree)) = (random, tree) else { return "The race was interrupted".to_owned() };

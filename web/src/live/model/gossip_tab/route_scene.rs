@@ -12,7 +12,7 @@ use crate::live::model::values::shown_key;
 use rumormill_core::NodeId;
 
 /// The label of the node at which a route starts.
-const WRITER_MARK: &str = "•";
+pub(super) const WRITER_MARK: &str = "•";
 
 /// Draws the route of a write. With `shows_values`, the nodes that it has reached contain their values.
 pub(super) fn draw(cast: &mut Cast<'_>, route: &Measurement, shows_values: bool) {
@@ -66,7 +66,9 @@ fn draw_node(
     let write = &route.propagation;
     let is_reached = arrival_ms.is_some_and(|arrival_ms| arrival_ms <= cast.shown_ms);
     let response = write.responses.get(member);
-    let is_pending = response.is_none() && !route.has_ended && route.members.contains(member);
+    // A phone reports each arrival itself.
+    let is_phone = cast.state.audience.as_ref().is_some_and(|audience| audience.phone(member).is_some());
+    let is_pending = response.is_none() && (is_phone || (!route.has_ended && route.members.contains(member)));
     if !is_reached && !is_pending && !matches!(response, Some(Ok(_))) {
         cast.mark_unknown(index, response.and_then(|response| response.as_ref().err()));
         return;

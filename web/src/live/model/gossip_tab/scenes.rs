@@ -1,7 +1,7 @@
 //! Selects the scene that a tab shows.
 
 use super::cast::{Cast, all_nodes, capitalized};
-use super::{health_scene, route_scene, state_scene, value_scene};
+use super::{health_scene, room_scene, route_scene, state_scene, value_scene};
 use crate::draw::stage::{Look, Moment, Scene};
 use crate::format::counted;
 use crate::live::model::nodes_tab::members::MemberRow;
@@ -21,6 +21,9 @@ pub enum Subject<'a> {
 }
 
 pub fn gossip_scene(view: &View, rows: &[MemberRow], subject: Subject<'_>, moment: Moment) -> Scene {
+    if subject == Subject::Topic(Topic::Room) && view.is_current() {
+        return room_scene::scene(view, moment);
+    }
     let mut cast = Cast::new(view, rows, moment);
     match (subject, &view.queries.gossip.latest) {
         _ if !view.is_current() => cast.scene.headline = "No current data".to_owned(),

@@ -35,6 +35,7 @@ struct Values<'a> {
     shown: Vec<(usize, Option<&'a Change>)>,
     groups: Vec<Group<'a>>,
     is_playing: bool,
+    is_split: bool,
 }
 
 /// Draws the values of `key`, and states what is happening to them.
@@ -65,7 +66,7 @@ pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) 
         _ if values.shown.is_empty() => ("Reading the nodes…".to_owned(), String::new()),
         Some(Topic::Bucket) => values.narrate_bucket(cast),
         Some(Topic::Counter) => values.narrate_counter(),
-        Some(Topic::Config) => values.narrate_config(cast),
+        Some(Topic::Config) => values.narrate_config(),
         _ => values.narrate_any(),
     };
     cast.scene.headline = headline;
@@ -103,7 +104,15 @@ impl<'a> Values<'a> {
         }
         let is_running = experiment.is_some_and(|experiment| experiment.is_running);
         let is_playing = is_running || state.history.is_pending(cast.shown_ms);
-        Self { key, topic, experiment, shown, groups, is_playing }
+        Self {
+            key,
+            topic,
+            experiment,
+            shown,
+            groups,
+            is_playing,
+            is_split: cast.scene.split_before.is_some(),
+        }
     }
 
     /// Returns the value that all nodes show, if they agree.
@@ -111,10 +120,11 @@ impl<'a> Values<'a> {
         self.groups.first().filter(|group| group.count == self.shown.len())
     }
 
-    /// Returns the number with which the latest experiment ends.
+    /// Returns the number with which the latest experiment ends, unless other writes have exceeded it.
     fn goal(&self) -> Option<i64> {
         let experiment = self.experiment?;
-        experiment.initial_sum.unwrap_or(0).checked_add_unsigned(experiment.write_count)
+        let goal = experiment.initial_sum.unwrap_or(0).checked_add_unsigned(experiment.write_count)?;
+        self.groups.iter().all(|group| to_number(group.entry) <= Some(goal)).then_some(goal)
     }
 
     fn count_with(&self, number: i64) -> usize {
@@ -127,6 +137,8 @@ impl<'a> Values<'a> {
             Some(Topic::Bucket | Topic::Counter) if self.is_playing && self.goal().is_some() => {
                 to_number(entry) == self.goal()
             }
+            // Equal sums on both sides of a split can consist of different increments.
+            Some(Topic::Counter) if self.is_split && self.goal().is_some() => to_number(entry) == self.goal(),
             // Only registers are ordered, so other kinds must be equal.
             _ => self
                 .groups
@@ -222,9 +234,16 @@ impl<'a> Values<'a> {
             return ("Each node has a few tokens".to_owned(), "Each message costs one".to_owned());
         }
         if complete < node_count {
+            let lowest = self.shown.iter().map(|(index, _)| number_on(*index, cast.shown_ms)).min().flatten();
+            let is_throttling = |(index, _): &(usize, _)| {
+                let is_empty = cast.scene.nodes[*index].tokens.is_some_and(|tokens| tokens.left <= 1);
+                is_empty && number_on(*index, cast.shown_ms) > lowest
+            };
             let others = match cast.scene.split_before {
                 Some(_) => ", which cannot cross the split",
-                None if self.is_playing => ", and the others wait for tokens",
+                None if self.is_playing && self.shown.iter().any(is_throttling) => {
+                    ", and some wait for tokens"
+                }
                 None => "",
             };
             return (format!("{complete} of {node_count}"), format!("nodes have write {goal}{others}"));
@@ -242,7 +261,10 @@ impl<'a> Values<'a> {
     fn narrate_counter(&self) -> (String, String) {
         let node_count = self.shown.len();
         let increments = self.experiment.map(|experiment| experiment.write_count as usize);
-        let increments = counted(increments.unwrap_or(0), "increment", "increments");
+        let is_first = self.experiment.is_none_or(|experiment| experiment.initial_sum == Some(0));
+        let (one, many) =
+            if is_first { ("increment", "increments") } else { ("more increment", "more increments") };
+        let increments = counted(increments.unwrap_or(0), one, many);
         let goal = self.goal();
         match self.agreed() {
             Some(group) if goal.is_some() && to_number(group.entry) == goal => (
@@ -271,8 +293,8 @@ impl<'a> Values<'a> {
         }
     }
 
-    fn narrate_config(&self, cast: &Cast<'a>) -> (String, String) {
-        let is_split = cast.scene.split_before.is_some();
+    fn narrate_config(&self) -> (String, String) {
+        let is_split = self.is_split;
         let shows = |value: &str| self.groups.iter().any(|group| group.text == value);
         let headline = match self.agreed() {
             Some(group) if self.experiment.is_some() && group.text == LAST_VALUE => {

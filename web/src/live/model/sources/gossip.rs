@@ -6,10 +6,12 @@ use crate::live::model::sources::key_history::KeyHistory;
 use crate::live::model::sources::propagation::Propagation;
 use crate::live::model::sources::reading::Reading;
 use crate::live::model::sources::write_route::Measurement;
-use rumormill_api::MemberView;
+use rumormill_api::causes::is_browser_tab;
 use rumormill_api::demo::gossip::{DemoStatus, Experiment, SPREAD_KEY, StrategyWrite};
 use rumormill_api::demo::{Action, DemoKind};
+use rumormill_api::room::{Audience, ReportedArrival};
 use rumormill_api::sample::{FLOOD_INTERVAL_MS, INTERVAL_MS, Sample, SampleRequest};
+use rumormill_api::{ArrivalView, MemberView};
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status, Strategy};
 
@@ -72,6 +74,8 @@ pub struct GossipState {
     pub key_error: Option<String>,
     /// `None` unless the cluster is a demo in one process.
     pub demo: Option<DemoStatus>,
+    /// The reports of the phones in the demo's room.
+    pub audience: Option<Audience>,
     pub latest: Option<Measurement>,
     /// The routes of the demo's latest experiment, if that is a race.
     pub race: Vec<Measurement>,
@@ -133,6 +137,7 @@ impl GossipState {
         self.members.clear();
         self.readings.clear();
         self.demo = None;
+        self.audience = None;
         self.key_error = None;
     }
 
@@ -173,11 +178,15 @@ impl GossipState {
         if let Some(demo) = sample.demo.take() {
             self.demo = Some(demo);
         }
-        if let Some(latest) = &mut self.latest
-            && !latest.unreachable.contains(&member)
-            && let Some(strategies) = &mut latest.strategies
-        {
-            strategies.or_insert_with(member.clone(), || sample.strategy);
+        if let Some(room) = sample.room.take() {
+            self.audience = Some(room);
+        }
+        if let Some(latest) = &mut self.latest {
+            latest.note_strategy(
+                &member,
+                sample.strategy,
+                sample.activity.as_ref().map(|activity| activity.at_us),
+            );
         }
         let activity = sample.activity.take();
         if let Some(activity) = &activity {
@@ -269,7 +278,7 @@ impl GossipState {
         let Some(NewestWrite { key, write, at_us }) = self.newest_write(cluster, focus) else { return false };
         if let Some(latest) = &self.latest {
             // The visitor's write must not wait. Other frequent writes would cut every replay short.
-            let is_visitors = self.announced_strategy(write).is_some();
+            let is_visitors = self.announcement(write).is_some();
             if latest.propagation.write == *write || !(is_visitors || latest.is_over(HOLD_MS, now_ms)) {
                 return false;
             }
@@ -312,13 +321,12 @@ impl GossipState {
     /// Measures the writes of a race. Returns `true` if it has discarded or added one.
     fn follow_race(&mut self, now_ms: u64) -> bool {
         let Some(demo) = &self.demo else { return false };
-        let writes = match &demo.experiment {
-            Some(experiment) if experiment.action == Action::Race => &experiment.writes[..],
-            _ => &[],
-        };
+        let race = demo.experiment.as_ref().filter(|experiment| experiment.action == Action::Race);
+        let is_of_race = |write: &&StrategyWrite| race.is_some_and(|race| race.number == write.experiment);
+        let writes: Vec<&StrategyWrite> = demo.writes.iter().filter(is_of_race).collect();
         let is_same =
-            |(route, announced): &(&Measurement, &StrategyWrite)| route.propagation.write == announced.write;
-        let kept = self.race.iter().zip(writes).take_while(is_same).count();
+            |(route, announced): &(&Measurement, &&StrategyWrite)| route.propagation.write == announced.write;
+        let kept = self.race.iter().zip(&writes).take_while(is_same).count();
         let has_changed = kept != self.race.len() || kept != writes.len();
         self.race.truncate(kept);
         for announced in &writes[kept..] {
@@ -328,12 +336,25 @@ impl GossipState {
         has_changed
     }
 
-    fn announced_strategy(&self, write: &WriteId) -> Option<Strategy> {
-        let announced = self.experiment()?.writes.iter().find(|announced| announced.write == *write);
-        announced.map(|announced| announced.strategy)
+    fn announcement(&self, write: &WriteId) -> Option<&StrategyWrite> {
+        self.demo.as_ref()?.writes.iter().find(|announced| announced.write == *write)
+    }
+
+    /// Adds the arrivals that the phones of a room have reported.
+    fn record_phones(&self, propagation: &mut Propagation) {
+        for phone in self.audience.iter().flat_map(Audience::phones) {
+            if let Some(ReportedArrival { arrival, at_us }) = phone.arrival_of(&propagation.write) {
+                let from = arrival.from.clone();
+                let view = ArrivalView { at_us: Some(*at_us), from, ahead_us: None, within_us: 0 };
+                propagation.record(phone.id.clone(), Ok(view));
+            }
+        }
     }
 
     fn advance_routes(&mut self, cluster: &Surroundings<'_>, now_ms: u64) {
+        // A phone's generation comes from its own clock, and its arrival from the room's.
+        let nodes: Vec<&MemberView> =
+            cluster.members.iter().copied().filter(|member| !is_browser_tab(member)).collect();
         let mut latest = self.latest.take();
         let mut race = std::mem::take(&mut self.race);
         for route in latest.iter_mut().chain(&mut race) {
@@ -344,9 +365,14 @@ impl GossipState {
             let unreachable = cluster.members.iter().filter(is_unreachable).map(|member| member.id.clone());
             route.unreachable = unreachable.collect();
             route.members.clone_from(&self.members);
-            route.announced_strategy =
-                route.announced_strategy.or(self.announced_strategy(&route.propagation.write));
-            route.propagation.note_generations(&cluster.members);
+            if let Some(announced) = self.announcement(&route.propagation.write) {
+                route.announced_strategy = Some(announced.strategy);
+                if let Some(at_us) = announced.replaced_us {
+                    route.note_replacement(at_us);
+                }
+            }
+            route.propagation.note_generations(&nodes);
+            self.record_phones(&mut route.propagation);
             route.advance(now_ms);
         }
         self.latest = latest;

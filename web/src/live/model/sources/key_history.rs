@@ -121,9 +121,13 @@ impl KeyHistory {
         self.changes.iter().any(|change| change.shown_ms > now_ms)
     }
 
-    /// Returns the latest write that a sampled member has made itself.
+    /// Returns the latest write that a sampled member has made itself, or has received from a writer that is not sampled.
     pub fn latest_write(&self) -> Option<&Change> {
-        self.changes.iter().rfind(|change| change.from.is_none() && change.write.is_some())
+        let is_sampled = |member: &NodeId| self.changes.iter().any(|change| change.member == *member);
+        self.changes.iter().rfind(|change| {
+            let Some(write) = &change.write else { return false };
+            change.from.as_ref().is_none_or(|from| *from == write.writer.node && !is_sampled(from))
+        })
     }
 
     /// Discards the changes of a member that has stopped.

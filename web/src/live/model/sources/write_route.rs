@@ -19,6 +19,8 @@ const FAST_MAX_US: u64 = 300_000;
 /// The duration to which slow motion stretches a fast write, in milliseconds.
 const SLOW_MOTION_MS: u64 = 2_600;
 
+const MIXED_STRATEGIES: &str = "Mixed strategies";
+
 /// One write, and what the members have reported about it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Measurement {
@@ -31,6 +33,8 @@ pub struct Measurement {
     pub announced_strategy: Option<Strategy>,
     /// The first strategy that each member reported after the write. `None` if the write preceded the observation.
     pub strategies: Option<Map<NodeId, Strategy>>,
+    /// The time from which a member used another strategy, in microseconds on that member's clock.
+    pub strategy_replaced_us: Option<u64>,
     pub has_ended: bool,
     /// The writer and the members that have received the write. Each stop follows its parent.
     pub stops: Vec<Stop>,
@@ -85,6 +89,7 @@ impl Measurement {
             unreachable: Vec::new(),
             announced_strategy: None,
             strategies: is_observed.then(Map::new),
+            strategy_replaced_us: None,
             has_ended: false,
             stops: Vec::new(),
             replay: None,
@@ -145,14 +150,44 @@ impl Measurement {
         self.members.iter().filter(is_lacking).count()
     }
 
+    /// Notes the strategy in a member's sample. `at_us` is the time of the sample on that member's clock.
+    pub fn note_strategy(&mut self, member: &NodeId, strategy: Strategy, at_us: Option<u64>) {
+        let Some(strategies) = &mut self.strategies else { return };
+        if self.unreachable.contains(member) {
+            return;
+        }
+        let first = *strategies.or_insert_with(member.clone(), || strategy);
+        let written_us = self.propagation.arrival(self.writer()).map(|arrival| arrival.recorded_us);
+        if let (Some(at_us), Some(written_us)) = (at_us, written_us)
+            && at_us > written_us
+            && strategy != self.announced_strategy.unwrap_or(first)
+        {
+            self.note_replacement(at_us);
+        }
+    }
+
+    pub fn note_replacement(&mut self, at_us: u64) {
+        self.strategy_replaced_us =
+            Some(self.strategy_replaced_us.map_or(at_us, |earlier_us| earlier_us.min(at_us)));
+    }
+
+    /// Returns `true` if a member has received the write after the strategy was replaced.
+    pub fn has_outlasted_strategy(&self) -> bool {
+        let mut arrivals = self.stops.iter().filter_map(|stop| self.propagation.arrival(&stop.node));
+        self.strategy_replaced_us.is_some_and(|at_us| arrivals.any(|arrival| arrival.recorded_us > at_us))
+    }
+
     /// Returns `None` if the strategy is unknown.
     pub fn strategy_title(&self) -> Option<&'static str> {
+        if self.has_outlasted_strategy() {
+            return Some(MIXED_STRATEGIES);
+        }
         if let Some(strategy) = self.announced_strategy {
             return Some(strategy_title(strategy));
         }
         let mut reported = self.strategies.iter().flat_map(Map::values);
         let first = reported.next()?;
-        Some(if reported.all(|other| other == first) { strategy_title(*first) } else { "Mixed strategies" })
+        Some(if reported.all(|other| other == first) { strategy_title(*first) } else { MIXED_STRATEGIES })
     }
 
     fn find_stops(&self) -> Vec<Stop> {
