@@ -1,5 +1,5 @@
 //! Trunk's post-build hook (see `Trunk.toml`). It writes the scripts that start the dashboard's WebAssembly
-//! modules as Web Workers. In release builds and quick builds, it also concatenates the style sheets and writes precompressed
+//! modules as Web Workers. In release builds and quick builds, it also concatenates the style sheets, extracts the scripts, and writes precompressed
 //! copies of all files.
 
 use crate::imports;
@@ -42,6 +42,7 @@ pub(crate) fn run() -> Result<()> {
         for module in ON_DEMAND.into_iter().chain(["page"]) {
             imports::shorten(files(&folder)?.into_iter().filter(|path| belongs_to(path, module)))?;
         }
+        extract_scripts(&folder)?;
         compress_all(&folder, if is_quick { QUICK_QUALITY } else { RELEASE_QUALITY })?;
     }
     Ok(())
@@ -115,6 +116,26 @@ fn join_styles(folder: &Path) -> Result<()> {
         &link,
     );
     Ok(fs::write(page, lines.join("\n"))?)
+}
+
+/// Moves the inline scripts into files, so that the page runs under a content security policy without `'unsafe-inline'` scripts.
+fn extract_scripts(folder: &Path) -> Result<()> {
+    let page = folder.join("index.html");
+    let mut finished = String::new();
+    for part in fs::read_to_string(&page)?.split_inclusive("</script>") {
+        let Some((before, element)) = part.split_once("<script") else {
+            finished += part;
+            continue;
+        };
+        let (attributes, code) = element.split_once('>').context("index.html has an incomplete script")?;
+        let code = code.trim_end_matches("</script>");
+        let mut hasher = DefaultHasher::new();
+        code.hash(&mut hasher);
+        let name = format!("./start-{:016x}.js", hasher.finish());
+        fs::write(folder.join(&name), code)?;
+        finished += &format!(r#"{before}<script{attributes} src="{name}"></script>"#);
+    }
+    Ok(fs::write(page, finished)?)
 }
 
 /// Writes compressed copies of every file for which compression saves space.
