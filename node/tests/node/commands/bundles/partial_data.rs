@@ -66,7 +66,8 @@ fn computed_key_with_a_default_causes_no_warning() {
     let fixture = machine("computed-default");
     fixture.run("rumormill set app/v/1 A; rumormill set app/v/2 B; rumormill set app/n 2");
     fixture.write("t.j2", "{{ key('app/v/' ~ key('app/n')) | default('d') }}");
-    assert_eq!(fixture.run("rumormill render t.j2 - 2>&1"), "B");
+    assert_eq!(fixture.run("rumormill render t.j2 - 2> log"), "B");
+    assert!(!fixture.read("log").contains("fromjson"));
 }
 
 #[test]
