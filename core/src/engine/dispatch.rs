@@ -48,6 +48,7 @@ impl<S: State> Engine<S> {
             Input::Timeout => self.on_timeout(now),
         }
         self.update_hubs();
+        self.update_client_relay();
         self.update_first_sync_state();
     }
 

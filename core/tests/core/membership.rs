@@ -707,6 +707,20 @@ fn restarted_client_node_is_not_a_name_conflict() {
     assert!(!net.engine("tab").is_stopped());
 }
 
+/// No link breaks. The client closes it when the relay is marked as down.
+#[test]
+fn client_node_switches_relay_when_its_relay_falls_silent() {
+    let mut net = Net::joined(&ABCDE, Tuning::default());
+    net.start(client("tab", &["e", "a"]), 1);
+    net.run(Duration::from_secs(3));
+    assert_eq!(record(&net, "tab", "tab").relay, Some(id("e")));
+    net.cut(&["e"], &["a", "b", "c", "d", "tab"]);
+    net.run_until("the link is closed", |net| !net.engine("tab").linked_peers().contains(&id("e")));
+    let relay = record(&net, "tab", "tab").relay.expect("the client has a relay");
+    assert!(net.engine("tab").linked_peers().contains(&relay), "{relay} is not connected");
+    assert_eq!(record(&net, "a", "tab").relay, Some(relay));
+}
+
 #[test]
 fn client_node_switches_relay_when_its_relay_dies() {
     let mut net = Net::joined(&ABCDE, Tuning::default());

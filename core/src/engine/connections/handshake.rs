@@ -171,7 +171,7 @@ impl<S: State> Engine<S> {
         self.merge_and_broadcast_member(greeting, Some(&peer));
         self.on_message_from(&peer, incarnation);
         self.reject_name_claimant(&peer);
-        self.adopt_relay_if_needed(&peer);
+        self.update_client_relay();
         if let Some(DialTarget::Seed(address)) = target {
             self.seeds.on_node_responded(&address, &peer);
         }
@@ -252,16 +252,19 @@ impl<S: State> Engine<S> {
         Err(CloseReason::new(CloseCode::Misdirected, reason))
     }
 
-    /// Makes the peer this node's relay, if this node is a browser client and has no connected relay.
-    pub(in crate::engine) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
-        let own = self.membership.own().clone();
-        let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
-        let is_active_client = self.lifecycle.is_running() && self.role() == PeerRole::BrowserClient;
-        if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
-        {
+    /// Chooses another relay, if this node is a browser client whose relay is not connected.
+    pub(in crate::engine) fn update_client_relay(&mut self) {
+        if self.role() != PeerRole::BrowserClient || !self.lifecycle.is_running() {
             return;
         }
-        self.set_relay(peer);
+        if self.membership.own().relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some()) {
+            return;
+        }
+        let members = self.membership.list();
+        let can_relay = |peer: &NodeId| members.member(peer).is_some_and(|member| !member.is_client());
+        if let Some(peer) = self.links.peers().into_iter().find(can_relay) {
+            self.set_relay(&peer);
+        }
     }
 
     /// Announces the peer as this node's relay.

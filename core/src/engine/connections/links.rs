@@ -301,9 +301,6 @@ impl<S: State> Engine<S> {
             }
             return;
         }
-        for other in self.links.peers() {
-            self.adopt_relay_if_needed(&other);
-        }
         let can_dial = self.membership.list().member(peer).is_some_and(|member| !member.is_client());
         if !can_dial && self.links.preferred(peer).is_none() {
             self.suspect_member(peer);

@@ -154,10 +154,8 @@ impl Component for Room {
 }
 
 impl Room {
-    /// Returns the phone's relay, or else any node to which it has a link.
     fn host(&self) -> Option<&NodeId> {
-        let status = self.tab.status()?;
-        status.host.as_ref().or(status.linked.first())
+        self.tab.status()?.host.as_ref()
     }
 
     fn arrival(&self) -> Option<&Arrival> {
