@@ -29,7 +29,7 @@ pub mod observe;
 
 pub use agent::fleet::revisions::RevisionError;
 pub use agent::{
-    Agent, AgentConfig, CheckReport, NotComplete, Output, Recovered, Savers, UncommittedChanges,
+    Agent, AgentConfig, CheckReport, LossMarker, NotComplete, Output, Recovered, Savers, UncommittedChanges,
 };
 pub use error::{FlushError, ForgetNodeError, NotReady, WriteFileError};
 

@@ -51,7 +51,7 @@ impl NodeBuilder {
         location: &Location,
         clock: Clock,
     ) -> Result<PreparedAgent, StartError> {
-        let Storage { recovered, rejoin_addresses, has_lost_writes, files } = storage;
+        let Storage { recovered, rejoin_addresses, files } = storage;
         let generation = member_generation(recovered.store.writer(), clock.start_unix_ms());
         let traces_always = log::shows_messages();
         let id = recovered.store.writer().node.clone();
@@ -62,7 +62,7 @@ impl NodeBuilder {
         config.join = seeds;
         config.tuning = self.tuning;
         config.seed_policy = self.seed_policy();
-        config.has_lost_writes = has_lost_writes;
+        config.has_lost_writes = files.as_ref().is_some_and(|files| files.savers.loss.is_set());
         config.sync_timeout = self.sync_timeout.map_or(config.sync_timeout, to_engine_duration);
         config.zone_tag = self.zone_tag_name().to_owned();
         config.crash_detection = self.crash_detection;

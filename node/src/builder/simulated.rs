@@ -73,7 +73,7 @@ impl NodeBuilder {
         let opened = Recovered::open(store, disk.files.clone(), self.history_settings(), clock.now());
         let (recovered, savers) = opened.expect("a node has written these files");
         let files = DataFiles { disk: Box::new(disk.clone()), directory: disk.files.clone(), savers };
-        Storage { recovered, rejoin_addresses: contacts, has_lost_writes: false, files: Some(files) }
+        Storage { recovered, rejoin_addresses: contacts, files: Some(files) }
     }
 }
 

@@ -8,11 +8,12 @@ use crate::runtime::commit_task::StateFile;
 use rumormill_agent::files::Files;
 use rumormill_agent::history::HistorySettings;
 use rumormill_agent::keys::write::to_engine_duration;
-use rumormill_agent::{Recovered, Savers};
+use rumormill_agent::{LossMarker, Recovered, Savers};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};
 use rumormill_disk::{Disk, LockedDirectory, OpenError, Opened};
 use rumormill_replica::clock::Clock;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -29,8 +30,6 @@ pub(super) struct Storage {
     pub(super) recovered: Recovered,
     /// The addresses through which the node can rejoin its cluster.
     pub(super) rejoin_addresses: Vec<Address>,
-    /// Whether a damaged file was quarantined.
-    pub(super) has_lost_writes: bool,
     /// `None` if the node has no data directory.
     pub(super) files: Option<DataFiles>,
 }
@@ -58,7 +57,7 @@ impl Storage {
     pub(super) fn in_memory(writer: Writer, settings: HistorySettings, clock: Clock) -> Self {
         let store = Store::new(writer.node, writer.generation);
         let recovered = Recovered::in_memory(store, settings, clock.now());
-        Self { recovered, rejoin_addresses: Vec::new(), has_lost_writes: false, files: None }
+        Self { recovered, rejoin_addresses: Vec::new(), files: None }
     }
 }
 
@@ -85,7 +84,13 @@ impl NodeBuilder {
             open_disk(folder, cluster, writer, identity).await?;
         let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
         let files = directory.clone();
-        let opened = spawn_blocking(move || Recovered::open(store, files, settings, clock.now()));
+        // A leaf copies its keys from its hub again.
+        let has_lost_writes = set_aside.is_some() && self.leaf.is_none();
+        let opened = spawn_blocking(move || {
+            let new_marker = has_lost_writes.then(|| LossMarker::create(files.clone()));
+            let (recovered, savers) = Recovered::open(store, files, settings, clock.now())?;
+            Ok::<_, io::Error>((recovered, Savers { loss: new_marker.unwrap_or(savers.loss), ..savers }))
+        });
         let (recovered, savers) =
             opened.await.expect("loading the files does not panic").map_err(|error| StartError::Disk {
                 folder: disk.directory().to_owned(),
@@ -94,8 +99,6 @@ impl NodeBuilder {
         Ok(Storage {
             recovered,
             rejoin_addresses: contacts,
-            // A leaf copies its keys from its hub again.
-            has_lost_writes: set_aside.is_some() && self.leaf.is_none(),
             files: Some(DataFiles { disk: Box::new(disk), directory, savers }),
         })
     }

@@ -13,6 +13,7 @@ use rumormill_agent::tasks::commit::{
     BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
 };
 use rumormill_agent::{Savers, WriteFileError};
+use rumormill_core::engine::SyncState;
 use rumormill_core::store::Saved;
 use rumormill_core::{Address, NodeId};
 use rumormill_disk::{CommitError, Disk, LockedDirectory};
@@ -125,7 +126,7 @@ impl CommitTask {
         let Self {
             node,
             mut disk,
-            savers: Savers { instances: mut saved, history: saver, mut copies },
+            savers: Savers { instances: mut saved, history: saver, mut copies, mut loss },
             history_rewrites,
             commit_interval,
             batches_taken,
@@ -165,12 +166,19 @@ impl CommitTask {
                 let instances = read_instances(agent.registry(), store.unix(now), now);
                 let changes = selector.take(agent, is_refused, is_last, now);
                 count.fetch_add(u64::from(changes.is_some()), Ordering::SeqCst);
-                (changes.unwrap_or_default(), contacts, instances, selector)
+                let is_complete =
+                    changes.is_some() && agent.engine().sync_status().state == SyncState::Synced;
+                (changes.unwrap_or_default(), contacts, instances, is_complete, selector)
             });
-            let Ok((changes, contacts, instances, next_selector)) = pending.await else { break };
+            let Ok((changes, contacts, instances, is_complete, next_selector)) = pending.await else { break };
             selector = next_selector;
             let batch = batches_taken.load(Ordering::SeqCst);
-            if changes.is_empty() && instances.is_none() && saved_contacts.as_ref() == Some(&contacts) {
+            let ends_loss = loss.is_set() && is_complete;
+            if changes.is_empty()
+                && instances.is_none()
+                && !ends_loss
+                && saved_contacts.as_ref() == Some(&contacts)
+            {
                 // Waking a thread in each interval would be much of an idle node's work.
                 progress.send_modify(|progress| progress.on_committed(batch, false));
                 continue;
@@ -187,7 +195,9 @@ impl CommitTask {
                 let records = copies.save(changes.old_data_copies, changes.store).map_err(refused);
                 let outcome = records.and_then(|records| disk.commit(records, &contacts));
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(refused));
-                ((disk, saved, copies), rewrite, outcome)
+                let outcome =
+                    outcome.and_then(|()| if ends_loss { loss.clear().map_err(refused) } else { Ok(()) });
+                ((disk, saved, copies, loss), rewrite, outcome)
             });
             let prompt = timeout(STALLED_AFTER, &mut committed).await;
             let is_stalled = prompt.is_err();
@@ -203,7 +213,7 @@ impl CommitTask {
             };
             // The runtime is shutting down.
             let Ok((back, rewrite, outcome)) = committed else { return };
-            (disk, saved, copies) = back;
+            (disk, saved, copies, loss) = back;
             if is_stalled || outcome.is_err() {
                 saved_contacts = None;
             }

@@ -1,5 +1,6 @@
 //! The state machine that connects the engine with the features of a node.
 
+mod loss_marker;
 mod recovery;
 mod state;
 mod output;
@@ -11,6 +12,7 @@ mod changes;
 pub(crate) mod fleet;
 
 pub use drive::{CheckReport, UncommittedChanges};
+pub use loss_marker::LossMarker;
 pub use output::Output;
 pub use readiness::NotComplete;
 pub use recovery::{Recovered, Savers};

@@ -1,5 +1,6 @@
 //! Loads the state with which an agent starts.
 
+use super::LossMarker;
 use crate::cluster::identity::check_stored_identity;
 use crate::cluster::rebuild::{CopySaver, check_stored_epoch};
 use crate::files::Files;
@@ -30,6 +31,7 @@ pub struct Savers {
     /// `None` if the history is disabled.
     pub history: Option<HistorySaver>,
     pub copies: CopySaver,
+    pub loss: LossMarker,
 }
 
 /// The time of the agent's latest input. The history reads it when the store calls it without a time.
@@ -69,8 +71,9 @@ impl Recovered {
         recovered.registry = registry;
         recovered.start_marks = RolloutStartMarks::open(&*files);
         let copies = CopySaver::new(files.clone());
+        let loss = LossMarker::open(files.clone())?;
         let history = recovered.history.clone().map(|history| HistorySaver::new(history, files));
-        Ok((recovered, Savers { instances, history, copies }))
+        Ok((recovered, Savers { instances, history, copies, loss }))
     }
 
     fn with_history(

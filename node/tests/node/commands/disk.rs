@@ -246,11 +246,21 @@ fn node_that_has_lost_writes_is_incomplete_until_the_loss_is_accepted() {
     kill(node.running.0.id());
     drop(node);
     std::fs::remove_file(data.join("state.wal")).expect("the path exists");
-    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
-    let sync_state = || node.request(&["status"])["sync"]["state"].clone();
-    until("the end of the first sync", || (sync_state() == "incomplete").then_some(()));
+    let restart_as = |expected: &str| {
+        let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
+        let state = until("the end of the first sync", || {
+            Some(node.request(&["status"])["sync"]["state"].clone()).filter(|state| state != "starting")
+        });
+        assert_eq!(state, expected);
+        node
+    };
+    drop(restart_as("incomplete"));
+    let node = restart_as("incomplete");
     node.request(&["accept-loss"]);
-    assert_eq!(sync_state(), "synced");
+    assert_eq!(node.request(&["status"])["sync"]["state"], "synced");
+    node.request(&["set", "four", "1"]);
+    drop(node);
+    restart_as("synced");
 }
 
 #[test]
