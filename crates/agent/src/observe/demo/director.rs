@@ -18,9 +18,10 @@ use rumormill_api::stopped::Stopped;
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, State, Status, Strategy};
 use std::collections::{BTreeMap, VecDeque};
+use std::task::Poll;
 use std::time::Duration;
 
-const STEP_INTERVAL_MS: u64 = 100;
+const STEP_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The interval at which an idle director looks for nodes that have left.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,8 +35,8 @@ pub struct Director {
     status: DemoStatus,
     /// The remaining steps of the running experiment.
     steps: VecDeque<Step>,
-    /// The time that the first step has waited, in milliseconds.
-    waited_ms: u64,
+    /// The time at which the first step began to wait, in microseconds on the nodes' clock.
+    waiting_since_us: Option<u64>,
     /// The settings that the running experiment has changed, by node.
     overrides: BTreeMap<usize, Overrides>,
     /// The sum that the counter has once all increments of the experiments have spread.
@@ -45,7 +46,7 @@ pub struct Director {
 impl Director {
     /// Returns the time after which the driver calls [`Director::advance`].
     pub fn interval(&self) -> Duration {
-        if self.is_running() { Duration::from_millis(STEP_INTERVAL_MS) } else { IDLE_INTERVAL }
+        if self.is_running() { STEP_INTERVAL } else { IDLE_INTERVAL }
     }
 
     /// Applies a fault, or starts an experiment. `own` is the node that has received the action.
@@ -93,22 +94,18 @@ impl Director {
     /// Performs the steps of the running experiment, up to one that has to wait.
     pub async fn advance(&mut self, machines: &mut impl Machines) {
         while let Some(step) = self.steps.pop_front() {
-            if let Step::Wait(wait) = step
-                && !self.has_ended(machines, wait).await
-            {
-                if self.waited_ms < WAIT_MAX_MS {
-                    self.waited_ms += STEP_INTERVAL_MS;
+            match self.perform_step(machines, &step).await {
+                Ok(Poll::Ready(())) => self.waiting_since_us = None,
+                Ok(Poll::Pending) => {
                     self.steps.push_front(step);
                     break;
                 }
-                self.record_failure(FailureCause::TimedOut);
-            }
-            self.waited_ms = 0;
-            if let Err(error) = self.perform_step(machines, step).await {
-                // The visitor may have crashed the writer.
-                tracing::info!(target: LOG_TARGET, %error, "the experiment has ended early");
-                self.record_failure(FailureCause::Error(error.to_string()));
-                self.abandon_steps(machines).await;
+                Err(error) => {
+                    // The visitor may have crashed the writer.
+                    tracing::info!(target: LOG_TARGET, %error, "the experiment has ended early");
+                    self.record_failure(FailureCause::Error(error.to_string()));
+                    self.abandon_steps(machines).await;
+                }
             }
         }
         if !self.is_running() {
@@ -197,24 +194,26 @@ impl Director {
             greatest = greatest.max(call(machines, index, |agent, _| read_sum(agent)).await.ok());
         }
         let greatest = greatest.unwrap_or(0);
-        let has_converged = !machines.is_split() && self.has_ended(machines, Wait::SameWrites).await;
+        let has_converged = !machines.is_split() && have_same_writes(machines).await;
         if has_converged { greatest } else { greatest.max(self.counter_total) }
     }
 
-    async fn perform_step(&mut self, machines: &mut impl Machines, step: Step) -> Result<(), DemoError> {
-        match step {
-            Step::Configure(settings) => self.configure(machines, Some(settings)).await?,
-            Step::Begin => {
-                let &node = running_nodes(machines).await.first().ok_or(Stopped)?;
-                self.experiment().started_us =
-                    Some(call(machines, node, |agent, now| unix_us(agent, now)).await?);
-            }
-            Step::Write { node, key, change } => {
-                if call(machines, node, |_, _| ()).await.is_err() {
+    async fn perform_step(
+        &mut self,
+        machines: &mut impl Machines,
+        step: &Step,
+    ) -> Result<Poll<()>, DemoError> {
+        match *step {
+            Step::Configure(settings) => self.configure(machines, Some(settings)).await,
+            Step::Begin => self.experiment().started_us = Some(read_clock_us(machines).await?),
+            Step::Write { node, key, ref change } => {
+                if !is_running(machines, node).await {
                     return Err(DemoError::NotRunning(machines.names()[node].clone()));
                 }
                 let session = machines.session(node).ok_or(Stopped)?;
-                WriteKey { key: key.to_owned(), change, condition: Condition::Always }.run(session).await?;
+                WriteKey { key: key.to_owned(), change: change.clone(), condition: Condition::Always }
+                    .run(session)
+                    .await?;
             }
             Step::Announce { node, strategy } => {
                 if let Some(write) = call(machines, node, |agent, _| latest_own_write(agent)).await? {
@@ -227,28 +226,34 @@ impl Director {
             }
             Step::Crash { node } => machines.crash(node).await,
             Step::SetSplit(is_split) => set_split(machines, is_split).await,
-            Step::Wait(_) => {}
+            Step::Wait(wait) => return self.poll_wait(machines, wait).await,
         }
-        Ok(())
+        Ok(Poll::Ready(()))
     }
 
-    async fn has_ended(&self, machines: &impl Machines, wait: Wait) -> bool {
-        match wait {
-            Wait::Pause { ms } => self.waited_ms >= ms,
+    /// A wait that times out is a failure, but the experiment continues.
+    async fn poll_wait(&mut self, machines: &impl Machines, wait: Wait) -> Result<Poll<()>, DemoError> {
+        let now_us = read_clock_us(machines).await?;
+        let waited_ms = now_us.saturating_sub(*self.waiting_since_us.get_or_insert(now_us)) / 1_000;
+        let has_ended = match wait {
+            Wait::Pause { ms } => waited_ms >= ms,
             Wait::Agreement { key } => {
                 agree_on(machines, move |agent| Some(read_entry(agent, key)?.version)).await
             }
-            Wait::SameWrites => agree_on(machines, |agent| agent.engine().state().version().hash).await,
+            Wait::SameWrites => have_same_writes(machines).await,
             Wait::Down { node } => is_marked_as_down(machines, node).await,
+        };
+        if !has_ended {
+            if waited_ms < WAIT_MAX_MS {
+                return Ok(Poll::Pending);
+            }
+            self.record_failure(FailureCause::TimedOut);
         }
+        Ok(Poll::Ready(()))
     }
 
     /// Replaces the experiment's settings on all running nodes. Without `settings`, they get their own back.
-    async fn configure(
-        &mut self,
-        machines: &impl Machines,
-        settings: Option<Settings>,
-    ) -> Result<(), DemoError> {
+    async fn configure(&mut self, machines: &impl Machines, settings: Option<Settings>) {
         for index in 0..machines.names().len() {
             let previous = self.overrides.get(&index).copied();
             // One call reads and writes the settings, so that no change by a user comes in between.
@@ -256,17 +261,15 @@ impl Director {
                 let current = agent.engine().config().tuning;
                 let own = previous.map_or(current, |previous| previous.remove_from(current));
                 let applied = settings.map_or(own, |settings| settings.apply_to(own));
-                agent
-                    .engine_mut(now)
-                    .tune(applied, now)
-                    .map(|()| (Overrides { own, applied }, unix_us(agent, now)))
+                let tuned = agent.engine_mut(now).tune(applied, now);
+                tuned.expect("no limit of these settings depends on another setting");
+                (Overrides { own, applied }, unix_us(agent, now))
             };
-            let Ok(outcome) = call(machines, index, replace).await else {
+            let Ok((overrides, at_us)) = call(machines, index, replace).await else {
                 // A node that has stopped restarts with the demo's settings.
                 self.overrides.remove(&index);
                 continue;
             };
-            let (overrides, at_us) = outcome?;
             self.overrides.insert(index, overrides);
             for write in &mut self.status.writes {
                 if write.strategy != overrides.applied.strategy {
@@ -274,13 +277,12 @@ impl Director {
                 }
             }
         }
-        Ok(())
     }
 
     /// Discards the remaining steps, and heals a split that they would have healed.
     async fn abandon_steps(&mut self, machines: &mut impl Machines) {
         let steps = std::mem::take(&mut self.steps);
-        self.waited_ms = 0;
+        self.waiting_since_us = None;
         if steps.iter().any(|step| matches!(step, Step::SetSplit(false))) {
             set_split(machines, false).await;
         }
@@ -290,9 +292,7 @@ impl Director {
         if self.overrides.is_empty() {
             return;
         }
-        if let Err(error) = self.configure(machines, None).await {
-            self.record_failure(FailureCause::Error(error.to_string()));
-        }
+        self.configure(machines, None).await;
         self.overrides.clear();
     }
 
@@ -340,10 +340,20 @@ async fn call<T: Send + 'static>(
     machines.session(index).ok_or(Stopped)?.with_agent(step).await
 }
 
+async fn is_running(machines: &impl Machines, index: usize) -> bool {
+    call(machines, index, |_, _| ()).await.is_ok()
+}
+
+/// Returns the time on the clock that the nodes share, in microseconds.
+async fn read_clock_us(machines: &impl Machines) -> Result<u64, Stopped> {
+    let &node = running_nodes(machines).await.first().ok_or(Stopped)?;
+    call(machines, node, |agent, now| unix_us(agent, now)).await
+}
+
 async fn running_nodes(machines: &impl Machines) -> Vec<usize> {
     let mut running = Vec::new();
     for index in 0..machines.names().len() {
-        if call(machines, index, |_, _| ()).await.is_ok() {
+        if is_running(machines, index).await {
             running.push(index);
         }
     }
@@ -405,9 +415,13 @@ async fn agree_on<T: PartialEq + Send + 'static>(
     true
 }
 
+async fn have_same_writes(machines: &impl Machines) -> bool {
+    agree_on(machines, |agent| agent.engine().state().version().hash).await
+}
+
 async fn is_marked_as_down(machines: &impl Machines, subject: usize) -> bool {
     let names = machines.names();
-    if call(machines, subject, |_, _| ()).await.is_ok() {
+    if is_running(machines, subject).await {
         // The visitor has restarted the node, so there is nothing to wait for.
         return true;
     }

@@ -4,7 +4,7 @@ use crate::keys::write::ChangeError;
 use crate::request::Session;
 use rumormill_api::demo::gossip::DemoStatus;
 use rumormill_api::stopped::Stopped;
-use rumormill_core::{ConfigError, NodeId};
+use rumormill_core::NodeId;
 use std::error::Error;
 
 /// The nodes of a demo, by index, and the network between them. The driver implements it.
@@ -49,6 +49,4 @@ pub enum DemoError {
     Stopped(#[from] Stopped),
     #[error(transparent)]
     Write(#[from] ChangeError),
-    #[error(transparent)]
-    Settings(#[from] ConfigError),
 }
