@@ -6,9 +6,10 @@
 
 use super::app::NodeApp;
 use super::gossip;
+use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -16,15 +17,15 @@ use data_encoding::BASE64URL_NOPAD;
 use rumormill_api::room::{Audience, PhoneNumber, PhoneReport, Seat};
 use rumormill_api::stopped::Stopped;
 use rumormill_core::Tuning;
+use rumormill_replica::clock;
 use rumormill_replica::driver::Acceptor;
-use rumormill_replica::http::auth::authentication::Authenticator;
+use rumormill_replica::http::auth::authentication::{Authenticator, bearer_token};
 use rumormill_replica::http::headers::add_security_headers;
 use rumormill_replica::http::page::DashboardFiles;
 use rumormill_replica::http::server;
 use rumormill_replica::trust::random;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::UNIX_EPOCH;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
@@ -97,7 +98,10 @@ impl Room {
             response
         };
         let token = BASE64URL_NOPAD.encode(&random::secure_random_bytes::<16>());
-        let router = Router::new().nest(&format!("/room/{token}"), inside).fallback(get(file));
+        let router = Router::new()
+            .nest(&format!("/room/{token}"), inside)
+            .route("/api/v1/status", get(refuse_dashboard))
+            .fallback(get(file));
         let (open, closed) = oneshot::channel();
         // The caller may share its socket with another process, so it does not become an `ExclusiveListener`.
         let listener = Box::new(listener);
@@ -127,6 +131,12 @@ impl Endpoint {
     }
 }
 
+/// The page becomes a dashboard if its address lacks the token, and then shows this response.
+async fn refuse_dashboard() -> Failure {
+    let detail = "this is a room for phones; scan its QR code, or open its whole link";
+    problem(StatusCode::FORBIDDEN, "room", "Not a dashboard", detail)
+}
+
 /// Assigns the phones to the running nodes in turn.
 async fn issue_seat(State(room): State<Arc<Shared>>) -> Json<Seat> {
     let endpoints = room.endpoints.borrow();
@@ -144,10 +154,9 @@ async fn record_report(
     headers: HeaderMap,
     Json(report): Json<PhoneReport>,
 ) -> Result<Json<PhoneNumber>, StatusCode> {
-    let badge =
-        headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    let badge = bearer_token(&headers);
     let id = room.authenticator.browser_client_name(badge.into_iter()).ok_or(StatusCode::UNAUTHORIZED)?;
-    let at_us = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+    let at_us = clock::unix_now().as_micros();
     let mut number = None;
     room.audience.send_modify(|audience| number = audience.get_or_insert_default().record(id, report, at_us));
     number.map(Json).ok_or(StatusCode::CONFLICT)

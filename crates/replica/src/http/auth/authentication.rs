@@ -284,14 +284,16 @@ fn authenticate_by_key_proof(
     Some(Ok(AdmittedClient { client_kind: ClientKind::Own, permissions, server_key_proof: Some(proof) }))
 }
 
+/// Returns the token in the header `Authorization`, if that has the scheme `Bearer`.
+pub fn bearer_token(headers: &header::HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
+}
+
 /// Returns the token or login code of a request. Browsers cannot set headers on a WebSocket, so they send it
 /// in the list of subprotocols.
 fn presented_token(request: &Parts) -> Option<&str> {
-    let authorization = request.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let bearer = authorization.and_then(|value| {
-        let (scheme, token) = value.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
-    });
+    let bearer = bearer_token(&request.headers);
     let offered = request.headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
     let mut offered =
         offered.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).map(str::trim);

@@ -33,7 +33,8 @@ async fn projected_page_shows_twelve_phones_receive_a_rumor_also_after_sleeping(
     let phones = Browser::start().await;
     let mut tabs = Vec::new();
     let mut names = Vec::new();
-    phones.open(&cluster.url(0)).await;
+    phones.open(link.split_once('#').expect("a token").0).await;
+    phones.slow_text("body", |text| text.contains("this is a room for phones; scan its QR code")).await;
     for _ in 0..PHONE_COUNT {
         tabs.push(phones.open_in_new_tab(link).await);
         names.push(phones.slow_text(&by_testid("room-name"), |name| !name.is_empty()).await);

@@ -35,12 +35,10 @@ pub(super) fn scene(view: &View, moment: Moment) -> Scene {
     for phone in &mut cast.scene.nodes[node_count..] {
         phone.look = Look::Hollow;
     }
-    let has_value = view.entries_of(RUMOR_KEY).next().is_some();
     // Beyond a split, a rumor spreads although the connected node has no value.
-    let route = state
-        .latest
-        .as_ref()
-        .filter(|route| has_value || cast.scene.split_before.is_some() || !route.has_ended);
+    let has_value = view.entries_of(RUMOR_KEY).next().is_some()
+        || state.readings.values().flatten().any(|reading| reading.sample.entry.is_some());
+    let route = state.latest.as_ref().filter(|route| has_value || !route.has_ended);
     if let Some(route) = route {
         route_scene::draw(&mut cast, route, false);
         cast.scene.legend = vec![LegendItem::new(HEARD, "has the rumor")];
@@ -62,14 +60,19 @@ pub(super) fn scene(view: &View, moment: Moment) -> Scene {
     }
     for (index, (phone, _)) in (node_count..).zip(&phones) {
         let host = cast.index(&phone.host).filter(|host| *host < node_count);
+        let sender = route.and_then(|route| route.propagation.arrival(&phone.id)?.from.as_ref());
+        // A report can contain any name, so only those of the nodes are shown.
+        let is_sender_known = sender.is_some_and(|sender| cast.index(sender).is_some());
         let node = &mut cast.scene.nodes[index];
         node.name = phone.number.name();
         node.device = Device::Phone { host };
-        node.description = match route.and_then(|route| route.propagation.arrival(&phone.id)) {
+        node.description = match sender {
             _ if node.label == WRITER_MARK => "has started the rumor".to_owned(),
-            Some(arrival) if let Some(from) = &arrival.from => format!("has heard the rumor from {from}"),
-            _ if route.is_some() => "has not reported the rumor".to_owned(),
-            _ => format!("connected to {}", phone.host),
+            Some(sender) if is_sender_known => format!("has heard the rumor from {sender}"),
+            Some(_) => "has heard the rumor".to_owned(),
+            None if route.is_some() => "has not reported the rumor".to_owned(),
+            None if host.is_some() => format!("connected to {}", phone.host),
+            None => "connected".to_owned(),
         };
     }
     narrate(&mut cast, route, node_count);
@@ -80,7 +83,10 @@ fn narrate(cast: &mut Cast<'_>, route: Option<&Measurement>, node_count: usize) 
     let phones = &cast.scene.nodes[node_count..];
     let heard_count = phones.iter().filter(|phone| phone.look == HEARD).count();
     let all_phones = counted(phones.len(), "phone", "phones");
+    let awaits_reports =
+        cast.state.audience.is_none() && cast.state.demo.as_ref().is_none_or(|demo| demo.has_room);
     let (headline, detail) = match route {
+        _ if awaits_reports => ("Reading the nodes…".to_owned(), String::new()),
         _ if phones.is_empty() => ("No phone is connected".to_owned(), "Scan the code to join".to_owned()),
         None => (
             format!("{} and {all_phones}", counted(node_count, "node", "nodes")),

@@ -9,7 +9,7 @@ use crate::live::model::sources::write_route::Measurement;
 use rumormill_api::causes::is_browser_tab;
 use rumormill_api::demo::gossip::{DemoStatus, Experiment, SPREAD_KEY, StrategyWrite};
 use rumormill_api::demo::{Action, DemoKind};
-use rumormill_api::room::{Audience, ReportedArrival};
+use rumormill_api::room::{Audience, RUMOR_KEY, ReportedArrival};
 use rumormill_api::sample::{FLOOD_INTERVAL_MS, INTERVAL_MS, Sample, SampleRequest};
 use rumormill_api::{ArrivalView, MemberView};
 use rumormill_core::ordered::Map;
@@ -373,6 +373,7 @@ impl GossipState {
             }
             route.propagation.note_generations(&nodes);
             self.record_phones(&mut route.propagation);
+            route.skips_waits = self.audience.is_some() && route.propagation.key == RUMOR_KEY;
             route.advance(now_ms);
         }
         self.latest = latest;

@@ -36,6 +36,8 @@ pub struct Measurement {
     /// The time from which a member used another strategy, in microseconds on that member's clock.
     pub strategy_replaced_us: Option<u64>,
     pub has_ended: bool,
+    /// Whether the replay omits the waits of a slow write. An audience has seen them already.
+    pub skips_waits: bool,
     /// The writer and the members that have received the write. Each stop follows its parent.
     pub stops: Vec<Stop>,
     pub replay: Option<Replay>,
@@ -72,9 +74,10 @@ impl Replay {
         self.arrivals_ms.values().copied().max().unwrap_or(self.started_ms)
     }
 
-    fn offset_ms(&self, delay_us: u64) -> u64 {
+    fn offset_ms(&self, delay_us: u64, skips_waits: bool) -> u64 {
         match self.stretched_us {
             Some(stretched_us) if delay_us <= stretched_us => delay_us * SLOW_MOTION_MS / stretched_us.max(1),
+            _ if skips_waits => 0,
             _ => (delay_us / 1_000).min(MEASURING_MAX_MS),
         }
     }
@@ -91,6 +94,7 @@ impl Measurement {
             strategies: is_observed.then(Map::new),
             strategy_replaced_us: None,
             has_ended: false,
+            skips_waits: false,
             stops: Vec::new(),
             replay: None,
         }
@@ -245,7 +249,7 @@ impl Measurement {
                     let parent_ms =
                         replay.arrivals_ms.get(&self.stops[parent].node).copied().unwrap_or(now_ms);
                     let earliest_ms = parent_ms.max(now_ms) + HOP_MS;
-                    earliest_ms.max(replay.started_ms + replay.offset_ms(stop.delay_us))
+                    earliest_ms.max(replay.started_ms + replay.offset_ms(stop.delay_us, self.skips_waits))
                 }
             };
             replay.arrivals_ms.insert(stop.node.clone(), arrival_ms);
