@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 impl NodeHandle {
     /// Returns up to `count` healthy owners of a key, in order of preference. The key need not exist in the
-    /// store. Waits until the node is [ready](Self::ready), because its member list may be partial before that.
+    /// store. Waits until the node is [synced](Self::synced), because its member list may be partial before that.
     ///
     /// # Errors
     /// Fails if the node has stopped.

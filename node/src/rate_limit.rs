@@ -68,7 +68,7 @@ pub enum RateLimitError {
 }
 
 impl NodeHandle {
-    /// Waits until the node is [ready](Self::ready), and returns a limit of `limit` requests for each user in each `window`.
+    /// Waits until the node is [synced](Self::synced), and returns a limit of `limit` requests for each user in each `window`.
     ///
     /// All limits with the same name and window share their counts, on this node and on others.
     ///

@@ -9,7 +9,7 @@ use rumormill_api::stopped::Stopped;
 use std::sync::Arc;
 
 impl NodeHandle {
-    /// Waits until the node is [ready](Self::ready), assigns `count` shards to the healthy instances of `service`, and keeps the
+    /// Waits until the node is [synced](Self::synced), assigns `count` shards to the healthy instances of `service`, and keeps the
     /// assignment up to date. All nodes must use the same count. Any change of those instances is an update, even if no shard
     /// moves. Once this node has [left](Self::leave) or stopped, no shard has an owner.
     ///

@@ -219,7 +219,7 @@ pub struct InstanceBody {
     pub checks: Vec<CheckBody>,
 }
 
-/// A health check in a registration. It needs exactly one of `http`, `tcp` and `ttl_ms`. The node's setting
+/// A health check in a registration. It needs exactly one of `http`, `grpc`, `tcp` and `ttl_ms`. The node's setting
 /// `check_networks` must allow the address of an HTTP or TCP check.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

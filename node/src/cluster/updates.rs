@@ -35,7 +35,7 @@ impl NodeHandle {
         self.call_driver(catalog).await
     }
 
-    /// Waits until the node is [ready](Self::ready), then watches the [catalog](Self::catalog). The stream
+    /// Waits until the node is [synced](Self::synced), then watches the [catalog](Self::catalog). The stream
     /// yields at most ten values per second.
     ///
     /// # Errors

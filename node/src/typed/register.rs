@@ -36,7 +36,7 @@ impl NodeHandle {
         self.set_serialized(key, value, Some(ttl)).await
     }
 
-    /// Waits until the node is [ready](Self::ready), loads the value of a key, and keeps it up to date. The value is `None` while
+    /// Waits until the node is [synced](Self::synced), loads the value of a key, and keeps it up to date. The value is `None` while
     /// the key does not exist.
     ///
     /// A separate task updates the watch, so it can lag briefly behind a write, even on this node.
