@@ -4,6 +4,7 @@ use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::Failure;
 use super::routes::Routes;
 use crate::handle::JoinError;
+use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
 use axum::extract::Request;
@@ -15,7 +16,7 @@ use rumormill_replica::http::auth::authorization::AllowedClients;
 use rumormill_replica::http::gossip;
 use rumormill_replica::net::address::GOSSIP_PATH;
 
-pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor, is_leaf: bool) -> Routes<S> {
+pub(super) fn routes(acceptor: Acceptor, is_leaf: bool) -> Routes<NodeHandle> {
     // Members receive all keys.
     let policy = RoutePolicy {
         clients: AllowedClients::Members,

@@ -18,8 +18,13 @@ use std::{
 };
 use tempfile::TempDir;
 
-/// The start of the header that makes a server redirect `index.html`. Browsers ignore it in other responses.
-const LOCATION: &str = "location: ";
+/// How a server differs from a plain one.
+#[derive(Debug, Clone, Default)]
+struct Options {
+    content_security_policy: Option<String>,
+    redirects_index: bool,
+    tls: Option<Arc<ServerConfig>>,
+}
 
 /// Serves a directory on loopback until it is dropped.
 #[derive(Debug)]
@@ -37,7 +42,7 @@ impl FileServer {
     /// # Panics
     /// Panics if no port is free.
     pub fn start(folder: &Path, mount: &str) -> Self {
-        Self::start_with(folder, mount, "", None)
+        Self::start_with(folder, mount, Options::default())
     }
 
     /// Like [`FileServer::start`], but redirects `index.html` to its directory without the slash and the query, as some hosts do.
@@ -45,7 +50,7 @@ impl FileServer {
     /// # Panics
     /// Panics if no port is free.
     pub fn start_with_clean_urls(folder: &Path, mount: &str) -> Self {
-        Self::start_with(folder, mount, &format!("{LOCATION}{}\r\n", mount.trim_end_matches('/')), None)
+        Self::start_with(folder, mount, Options { redirects_index: true, ..Options::default() })
     }
 
     /// Like [`FileServer::start`], with a content security policy on every response. The browser blocks
@@ -54,8 +59,11 @@ impl FileServer {
     /// # Panics
     /// Panics if no port is free.
     pub fn start_with_policy(folder: &Path, mount: &str, policy: &str) -> Self {
-        let policy = format!("content-security-policy: {policy}\r\n");
-        Self::start_with(folder, mount, &policy, None)
+        Self::start_with(
+            folder,
+            mount,
+            Options { content_security_policy: Some(policy.to_owned()), ..Options::default() },
+        )
     }
 
     /// Like [`FileServer::start`], but over TLS. The certificate is self-signed, so the browser must be set
@@ -64,18 +72,17 @@ impl FileServer {
     /// # Panics
     /// Panics if no port is free.
     pub fn start_secure(folder: &Path, mount: &str) -> Self {
-        Self::start_with(folder, mount, "", Some(tls_config()))
+        Self::start_with(folder, mount, Options { tls: Some(tls_config()), ..Options::default() })
     }
 
-    fn start_with(folder: &Path, mount: &str, headers: &str, tls: Option<Arc<ServerConfig>>) -> Self {
+    fn start_with(folder: &Path, mount: &str, options: Options) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
         let address = listener.local_addr().expect("a bound listener has an address");
         let stopped = Arc::new(AtomicBool::new(false));
-        let scheme = if tls.is_some() { "https" } else { "http" };
+        let scheme = if options.tls.is_some() { "https" } else { "http" };
         let stop = Arc::clone(&stopped);
         let root = folder.to_owned();
         let prefix = mount.to_owned();
-        let headers = headers.to_owned();
         let thread = thread::spawn(move || {
             for stream in listener.incoming() {
                 if stop.load(Ordering::Relaxed) {
@@ -83,15 +90,16 @@ impl FileServer {
                 }
                 let root = root.clone();
                 let prefix = prefix.clone();
-                let headers = headers.clone();
-                let tls = tls.clone();
+                let options = options.clone();
                 // Errors are ignored, because the browser may disconnect during a response.
                 thread::spawn(move || -> std::io::Result<()> {
                     let stream = stream?;
-                    let Some(tls) = tls else { return respond(stream, &root, &prefix, &headers) };
+                    let Some(tls) = options.tls.clone() else {
+                        return respond(stream, &root, &prefix, &options);
+                    };
                     let connection = ServerConnection::new(tls).map_err(std::io::Error::other)?;
                     let mut stream = StreamOwned::new(connection, stream);
-                    respond(&mut stream, &root, &prefix, &headers)?;
+                    respond(&mut stream, &root, &prefix, &options)?;
                     stream.conn.send_close_notify();
                     stream.flush()
                 });
@@ -187,15 +195,24 @@ fn tls_config() -> Arc<ServerConfig> {
     Arc::new(config.expect("the key matches its certificate"))
 }
 
-fn respond(mut stream: impl Read + Write, root: &Path, prefix: &str, headers: &str) -> std::io::Result<()> {
+fn respond(
+    mut stream: impl Read + Write,
+    root: &Path,
+    prefix: &str,
+    options: &Options,
+) -> std::io::Result<()> {
     let mut lines = BufReader::new(&mut stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
     lines.take_while(|line| line.as_ref().is_ok_and(|line| !line.is_empty())).for_each(drop);
     let path = request.split(' ').nth(1).and_then(|path| path.strip_prefix(prefix));
     let file = path.and_then(|path| file(root, path));
     let found = file.and_then(|file| Some((fs::read(&file).ok()?, content_type(&file))));
+    let policy = options.content_security_policy.as_ref();
+    let mut headers =
+        policy.map(|policy| format!("content-security-policy: {policy}\r\n")).unwrap_or_default();
     let (status, body, kind) = match found {
-        _ if headers.starts_with(LOCATION) && request.contains("/index.html") => {
+        _ if options.redirects_index && request.contains("/index.html") => {
+            headers.extend(["location: ", prefix.trim_end_matches('/'), "\r\n"]);
             ("301 Moved Permanently", Vec::new(), "text/plain")
         }
         Some((body, kind)) => ("200 OK", body, kind),

@@ -1,7 +1,6 @@
 //! The scope of an access token: the keys that it may read and write.
 
-use crate::prefix::Prefix;
-use crate::prefix::sort_and_remove_nested;
+use crate::prefix::{Prefix, sort_and_remove_nested};
 use rumormill_core::store::{KEY_BYTES_MAX, RESERVED_PREFIX};
 use std::fmt;
 use std::sync::Arc;

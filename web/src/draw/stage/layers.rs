@@ -223,7 +223,8 @@ struct Curve {
 
 impl Curve {
     fn new(ring: &Ring, from: usize, to: usize) -> Self {
-        let (from_radius, to_radius) = (ring.radius_of(from), ring.radius_of(to));
+        let from_radius = ring.radius_of(from);
+        let to_radius = ring.radius_of(to);
         let from = ring.places[from];
         let to = ring.places[to];
         let middle = from.toward(to, 0.5);

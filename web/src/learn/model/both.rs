@@ -96,7 +96,7 @@ fn describe(run: &Run, scene: &mut Scene) {
     let repaired = Reach::of(run, |node| is_repaired(run, node));
     if run.is_at_rest() && repaired.node_count > 0 {
         let broadcast = Reach::of(run, |node| !is_repaired(run, node));
-        // A forwarder that comes back continues the broadcast late, so the times would say nothing about its speed.
+        // The times are omitted if the broadcast ended last, because it then waited for a node to restart.
         let describe_part = |reach: Reach, way| {
             let count = format!("{} by {way}", reach.node_count);
             if broadcast.node_count > 0 && broadcast.elapsed <= repaired.elapsed {

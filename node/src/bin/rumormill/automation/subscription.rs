@@ -116,11 +116,10 @@ pub(crate) async fn watch_permitted_keys(
 ) -> anyhow::Error {
     loop {
         let error = watch_keys(prefix, only, target, &mut emit).await;
-        let is_forbidden = |error| has_problem_type(error, "scope") || has_problem_type(error, "leaf");
-        if !error.downcast_ref().is_some_and(is_forbidden) {
-            return error;
-        }
-        let refusal = error.downcast_ref::<ClientError>().map(ToString::to_string);
+        let is_forbidden =
+            |error: &&ClientError| has_problem_type(error, "scope") || has_problem_type(error, "leaf");
+        let Some(forbidden) = error.downcast_ref().filter(is_forbidden) else { return error };
+        let refusal = Some(forbidden.to_string());
         emit(KeyUpdate::Snapshot(KeyMirror { keys: BTreeMap::new(), limited_to: Some(Vec::new()), refusal }));
         sleep(FORBIDDEN_PAUSE).await;
     }

@@ -33,10 +33,7 @@ const SETTLED: &str = "[data-testid=gossip-stage][data-playing=false]";
 async fn open_demo(nodes: u16, arguments: &[&str]) -> (Cluster, Browser) {
     let browser = Browser::start().await;
     let cluster = Cluster::with_key(nodes, arguments).await;
-    let link = until("the demo's link", LIMIT, async || {
-        cluster.output().iter().find_map(|line| line.strip_prefix("Dashboard: ").map(str::to_owned))
-    })
-    .await;
+    let link = cluster.printed("Dashboard: ").await;
     wait_for_member_count(&cluster, "alive", nodes).await;
     browser.open(&link).await;
     browser.script(RECORD, vec![]).await;
