@@ -108,13 +108,23 @@ fn remap_source_paths(command: &mut Command) {
     // Cargo keeps one source directory for each registry, named after the registry's host.
     let registries = home.and_then(|home| fs::read_dir(home.join("registry/src")).ok());
     let registries = registries.into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    let folders = registries.map(|folder| format!("{}/", folder.display()));
+    let mappings =
+        registries.map(|folder| format!("{}/=", folder.display())).chain(standard_library_mapping());
     // `RUSTFLAGS` separates flags with spaces and has no escape syntax, so directories with spaces are
     // not remapped.
-    let flags =
-        folders.filter(|folder| !folder.contains(' ')).map(|folder| format!("--remap-path-prefix={folder}="));
+    let flags = mappings
+        .filter(|mapping| !mapping.contains(' '))
+        .map(|mapping| format!("--remap-path-prefix={mapping}"));
     let flags: Vec<String> = flags.collect();
     command.env("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS", flags.join(" "));
+}
+
+/// If the component `rust-src` is installed, the compiler embeds its paths. This mapping gives those of a toolchain without it.
+fn standard_library_mapping() -> Option<String> {
+    let sysroot = process::stdout_of("rustc", &["--print", "sysroot"])?;
+    let version = process::stdout_of("rustc", &["--version", "--verbose"])?;
+    let commit = version.lines().find_map(|line| line.strip_prefix("commit-hash: "))?;
+    Some(format!("{}=/rustc/{commit}", PathBuf::from(sysroot).join("lib/rustlib/src/rust").display()))
 }
 
 /// Returns a Trunk command that runs in the workspace root.
