@@ -122,6 +122,19 @@ fn output_is_private_and_replaces_only_with_a_complete_backup() {
 }
 
 #[test]
+fn dry_run_does_not_take_keys_outside_the_scope_for_missing() {
+    let fixture = Fixture::new("restore-scope", "");
+    let token = fixture.run("rumormill token --role write --prefix app/").trim().to_owned();
+    // A large file is compared with a listing, and a small one with single reads.
+    for count in [2, 200] {
+        let lines: String = (0..count).map(|number| line(&format!("app/{number}"), "register", 1)).collect();
+        fixture.write("file", &(lines + &line("other", "register", 1)));
+        let messages = fixture.run(&format!("! rumormill restore file --dry-run --token {token} 2>&1"));
+        assert!(messages.contains("failed to restore 'other'"), "{messages}");
+    }
+}
+
+#[test]
 fn only_a_plain_restore_without_a_scope_begins_an_epoch() {
     let fixture = Fixture::new("restore-epoch", "");
     fixture.write("export", r#"[{"key":"a","flags":0,"value":"MQ=="}]"#);

@@ -59,7 +59,8 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     };
     warn_of_later_join(&status, options);
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
-    let (report, aborted) = Restorer::new(&client, backup, options, args.target.json).run(surplus).await?;
+    let restorer = Restorer::new(&client, backup, options, status.scope.as_deref(), args.target.json);
+    let (report, aborted) = restorer.run(surplus).await?;
 
     warn_of_differing_keys(&report);
     if args.target.json {

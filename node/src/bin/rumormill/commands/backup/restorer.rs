@@ -56,6 +56,8 @@ pub(super) struct Restorer<'a> {
     send_budget: Semaphore,
     /// The prefix that all keys in the file share.
     prefix: &'a str,
+    /// The prefixes of the token's scope, if it has one. A listing omits the other keys.
+    scope: Option<&'a [String]>,
     /// The node's entries under `prefix` before the first write, if they were listed.
     listed_entries: OnceCell<HashMap<String, Vec<StoredEntry>>>,
     progress: RefCell<Option<Progress>>,
@@ -67,6 +69,7 @@ impl<'a> Restorer<'a> {
         client: &Client,
         backup: &'a Backup,
         options: RestoreOptions,
+        scope: Option<&'a [String]>,
         prints_json: bool,
     ) -> Self {
         let mut chunks = Chunks::default();
@@ -84,6 +87,7 @@ impl<'a> Restorer<'a> {
                 (Some(first), Some(last)) => common_prefix(first.name(), last.name()),
                 _ => "",
             },
+            scope,
             listed_entries: OnceCell::new(),
             progress: RefCell::default(),
             aborted: RefCell::default(),
@@ -212,6 +216,7 @@ impl RestoreTarget for Restorer<'_> {
         let name = key.name();
         if !is_retry
             && name.starts_with(self.prefix)
+            && self.scope.is_none_or(|prefixes| prefixes.iter().any(|prefix| name.starts_with(prefix)))
             && let Some(listed) = self.listed_entries.get()
         {
             return Ok(listed.get(name).cloned().unwrap_or_default());
