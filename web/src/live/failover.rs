@@ -101,14 +101,12 @@ impl Live {
             parse_address(address)
                 .is_ok_and(|address| status.protection != Protection::Key || has_credential(address))
         };
-        // Another machine accepts a token only over TLS. It needs a sign-in, so it comes last.
+        // Members that need a sign-in come last. Another machine accepts a token only over TLS.
         let (mut candidates, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|(_, address)| is_signed_in(address));
-        candidates.extend(
-            others
-                .into_iter()
-                .filter(|(_, address)| parse_address(address).is_ok_and(|address| address.is_secure())),
-        );
+        candidates.extend(others.into_iter().filter(|(_, address)| {
+            parse_address(address).is_ok_and(|address| address.is_secure() || address.is_loopback())
+        }));
         let ids = candidates.iter().map(|(id, _)| id);
         let next = self.failover.on_timeout(&status.node, ids, late_ms.unwrap_or_default(), now_ms);
         let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());

@@ -202,7 +202,9 @@ impl Live {
                 onclose,
             ),
             Some(Modal::Configure) => {
-                html! { <Configure screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }
+                // The edits must not reach another node after a failover.
+                let node = screen.view().node().map(ToString::to_string).unwrap_or_default();
+                html! { <Configure key={node} screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }
             }
         }
     }

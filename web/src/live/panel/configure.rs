@@ -17,7 +17,7 @@ use yew::prelude::*;
 /// The contents of the dialog's form.
 #[derive(Debug, Clone)]
 struct Draft {
-    /// The node's settings at the time the form was initialised.
+    /// The node's settings, without the edits.
     tuning: Tuning,
     setup: Setup,
     /// The log filter, or `None` if the node does not allow changing it.
@@ -49,6 +49,22 @@ impl Draft {
         for field in [Field::Tokens, Field::Refill] {
             self.setup.typed.insert(field, before.setup.text(field).to_owned());
         }
+    }
+
+    /// Returns the form after the user's inputs. The other fields follow the node, whose settings can change meanwhile.
+    fn with_inputs(&self, inputs: &[Input]) -> Self {
+        let mut draft = self.clone();
+        for input in inputs.iter().cloned() {
+            match input {
+                Input::Edit(edit) => draft.edit(edit, self),
+                Input::Log(log) => {
+                    draft.log = Some(log);
+                    draft.is_log_edited = true;
+                }
+                Input::Everywhere(everywhere) => draft.everywhere = everywhere,
+            }
+        }
+        draft
     }
 
     /// Returns the settings to send, or an error message if a field is invalid or nothing has changed.
@@ -86,11 +102,11 @@ impl Draft {
     }
 }
 
-enum Msg {
+#[derive(Debug, Clone)]
+enum Input {
     Edit(Edit),
     Log(String),
     Everywhere(bool),
-    Apply,
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -103,7 +119,7 @@ pub(in crate::live) struct ConfigureProps {
 
 #[component]
 pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
-    let draft = use_latest(|| None::<Draft>);
+    let inputs = use_latest(Vec::<Input>::new);
     let error = use_state(|| None::<String>);
     let view = props.screen.view();
     let (Some(config), Some(status)) = (&view.queries.config, &view.status) else {
@@ -114,29 +130,27 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
         };
     };
     let before = Draft::new(&status.tuning, config.get("log").and_then(Value::as_str));
-    let now = draft.get().as_ref().unwrap_or(&before).clone();
+    let now = before.with_inputs(&inputs.get());
+    let on = {
+        let (inputs, set_error) = (inputs.clone(), error.setter());
+        Callback::from(move |input| {
+            set_error.set(None);
+            inputs.change(|inputs| inputs.push(input));
+        })
+    };
     let set_error = error.setter();
     let members = props.members.clone();
     let on_live = props.screen.on.clone();
-    let on = Callback::from(move |message| {
-        let mut now = draft.get().as_ref().unwrap_or(&before).clone();
+    let apply = Callback::from(move |()| {
+        let now = before.with_inputs(&inputs.get());
         let count = if now.everywhere { members.len() } else { members.len().min(1) };
-        set_error.set(None);
-        match message {
-            Msg::Edit(edit) => now.edit(edit, &before),
-            Msg::Log(log) => {
-                now.log = Some(log);
-                now.is_log_edited = true;
-            }
-            Msg::Everywhere(everywhere) => now.everywhere = everywhere,
-            Msg::Apply => match now.changes(&before) {
-                Ok(changes) => on_live.emit(msg::Msg::Configure(members[..count].to_vec(), changes)),
-                Err(why) => set_error.set(Some(why)),
-            },
+        let changes = now.changes(&before);
+        set_error.set(changes.as_ref().err().cloned());
+        if let Ok(changes) = changes {
+            on_live.emit(msg::Msg::Configure(members[..count].to_vec(), changes));
         }
-        draft.change(|draft| *draft = Some(now));
     });
-    let form = Form { prefix: "live-config-", setup: &now.setup, on: on.reform(Msg::Edit) };
+    let form = Form { prefix: "live-config-", setup: &now.setup, on: on.reform(Input::Edit) };
     let scope = format!("Apply all gossip settings to all {} reachable nodes", props.members.len());
     html! {
         <Dialog title={format!("Configuration of {}", short(&status.node))} testid="live-configure" onclose={props.onclose.clone()}>
@@ -144,14 +158,14 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
             { form.gossip_and_limiter(&[]) }
             if let Some(value) = now.log.clone() {
                 <TextField label="Log filter" id="live-config-log" {value} hint="For example info, debug, or rumormill=debug"
-                    oninput={on.reform(Msg::Log)} />
+                    oninput={on.reform(Input::Log)} />
             }
-            <Check label={scope} id="live-config-everywhere" checked={now.everywhere} onchange={on.reform(Msg::Everywhere)} />
+            <Check label={scope} id="live-config-everywhere" checked={now.everywhere} onchange={on.reform(Input::Everywhere)} />
             <p class="muted">{ "Changes last until the node restarts or receives SIGHUP. They do not modify its configuration file." }</p>
             if let Some(text) = &*error {
                 <p class="field-error" role="alert" data-testid="live-config-error">{ text }</p>
             }
-            <p><Button label="Apply" kind={ButtonKind::Primary} testid="live-config-apply" onclick={on.reform(|()| Msg::Apply)} /></p>
+            <p><Button label="Apply" kind={ButtonKind::Primary} testid="live-config-apply" onclick={apply} /></p>
             if error.is_none() && !view.queries.config_results.is_empty() {
                 <ul class="outcomes" aria-live="polite" data-testid="live-config-outcomes">
                     { for view.queries.config_results.iter().map(|(member, outcome)| result(member, outcome.as_ref())) }
@@ -206,6 +220,17 @@ mod tests {
         assert!(changes(&[typed(Field::Fanout, "many")]).is_err_and(|why| why.contains("many")));
         let [info, debug] = ["info", "debug"].map(|log| Draft::new(&Tuning::default(), Some(log)));
         assert_eq!(debug.changes(&info).map(Value::Object), Ok(json!({ "log": "debug" })));
+    }
+
+    #[test]
+    fn setting_that_changes_on_the_node_after_an_edit_is_not_reverted() {
+        let inputs = [Input::Edit(Edit::Type(Field::Interval, "500".to_owned()))];
+        for tuning in [Tuning::default(), Tuning { strategy: Strategy::Tree, fanout: 4, ..Tuning::default() }]
+        {
+            let before = Draft::new(&tuning, None);
+            let changes = before.with_inputs(&inputs).changes(&before);
+            assert_eq!(changes.map(Value::Object), Ok(json!({ "interval_us": 500_000 })));
+        }
     }
 
     #[test]
