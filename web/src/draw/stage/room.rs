@@ -13,6 +13,9 @@ const NAME_CHARS: f32 = 5.0;
 /// The height below which names are not reduced to make them all fit, in pixels.
 const LEGIBLE_FONT: f32 = 12.0;
 
+/// Maximum number of places on the outer ring with which each server gets a sector of its own.
+const SECTOR_PLACES_MAX: usize = 30;
+
 impl Ring {
     pub(super) fn place_room(&mut self, nodes: &[StageNode]) {
         let server_count = nodes.iter().take_while(|node| node.device == Device::Server).count();
@@ -42,27 +45,44 @@ impl Ring {
 
     fn place_rings(&mut self, outer_radius: f32, nodes: &[StageNode], server_count: usize) {
         let phones = &nodes[server_count..];
-        let phone_step = TAU / phones.len().max(1) as f32;
         let server_step = TAU / server_count.max(1) as f32;
+        let (phone_step, angles) = phone_angles(phones, server_count, server_step);
         self.phone_radius = (phone_step * outer_radius * 0.38).min(outer_radius * 0.08);
         self.radius = outer_radius - self.phone_radius;
         let inner_radius = if server_count == 1 { 0.0 } else { self.radius * INNER_RADIUS };
         self.node_radius = (server_step * self.radius * INNER_RADIUS * 0.36).min(outer_radius * 0.1);
 
-        // The phones are ordered by their hosts. Turning their ring by the mean difference brings them close to those.
-        let mut turn = 0.0;
-        for (index, phone) in phones.iter().enumerate() {
-            if let Device::Phone { host: Some(host) } = phone.device {
-                turn += (host as f32 * server_step - index as f32 * phone_step) / phones.len() as f32;
-            }
-        }
         let center = self.center;
         let place = |angle: f32, radius| center.offset_by_angle(angle - FRAC_PI_2, radius);
         self.places =
             (0..server_count).map(|index| place(index as f32 * server_step, inner_radius)).collect();
-        self.places
-            .extend((0..phones.len()).map(|index| place(index as f32 * phone_step + turn, self.radius)));
+        self.places.extend(angles.into_iter().map(|angle| place(angle, self.radius)));
     }
+}
+
+/// Returns the least angle between two phones, and the angle of each. The phones are ordered by their hosts.
+fn phone_angles(phones: &[StageNode], server_count: usize, server_step: f32) -> (f32, Vec<f32>) {
+    let host_of = |phone: &StageNode| if let Device::Phone { host } = phone.device { host } else { None };
+    let groups = || phones.chunk_by(|a, b| a.device == b.device);
+    let place_count = groups().map(<[StageNode]>::len).max().unwrap_or(1) * server_count;
+    // Within its host's sector, a phone is on the right side of a split.
+    if (1..=SECTOR_PLACES_MAX).contains(&place_count) && phones.iter().all(|phone| host_of(phone).is_some()) {
+        let step = TAU / place_count as f32;
+        let angles_of = |group: &[StageNode]| {
+            let first =
+                host_of(&group[0]).unwrap_or(0) as f32 * server_step - (group.len() - 1) as f32 * step / 2.0;
+            (0..group.len()).map(move |index| first + index as f32 * step)
+        };
+        return (step, groups().flat_map(angles_of).collect());
+    }
+    // Turning an even ring by the mean difference brings the phones close to their hosts.
+    let step = TAU / phones.len().max(1) as f32;
+    let differences = phones
+        .iter()
+        .enumerate()
+        .filter_map(|(index, phone)| Some(host_of(phone)? as f32 * server_step - index as f32 * step));
+    let turn = differences.sum::<f32>() / phones.len().max(1) as f32;
+    (step, (0..phones.len()).map(|index| index as f32 * step + turn).collect())
 }
 
 #[cfg(test)]
@@ -71,6 +91,19 @@ mod tests {
     use super::*;
     use crate::browser::canvas::Size;
     use rumormill_api::room::PhoneNumber;
+
+    #[test]
+    fn few_phones_are_in_the_sectors_of_their_hosts() {
+        let hosts = [0, 0, 1, 3];
+        let phones = hosts
+            .map(|host| StageNode { device: Device::Phone { host: Some(host) }, ..StageNode::default() });
+        let server_step = TAU / 5.0;
+        let (_, angles) = phone_angles(&phones, 5, server_step);
+        assert_eq!(
+            angles.iter().map(|angle| (angle / server_step).round() as usize).collect::<Vec<_>>(),
+            hosts
+        );
+    }
 
     #[test]
     fn sixty_phones_all_have_legible_names() {

@@ -20,6 +20,9 @@ const HIGHLIGHT_MS: u32 = 5_000;
 /// Time after which a request to the room is repeated, in milliseconds.
 const RETRY_MS: u32 = 2_000;
 
+/// Time without a link after which a phone requests other seeds, in milliseconds.
+const DISCONNECTED_MAX_MS: u32 = 5_000;
+
 /// Returns the audience-mode token from the URL fragment, if there is one.
 pub fn token() -> Option<String> {
     page::hash().strip_prefix("#room=").map(str::to_owned)
@@ -38,6 +41,10 @@ pub struct Room {
     sent_ms: f64,
     /// Present until the room has responded to the latest request.
     retry_timer: Option<Timeout>,
+    /// Whether the phone has no seeds yet, or cannot reach any of them.
+    needs_seat: bool,
+    /// Present while the phone fails to connect.
+    disconnection_timer: Option<Timeout>,
     /// While the screen is blue, the timer that resets it.
     highlight_timer: Option<Timeout>,
     /// A new demo's URL differs only in its fragment, so the browser does not reload the page itself.
@@ -60,6 +67,8 @@ pub enum Msg {
     Retry,
     /// A message from the member's worker, with that worker's sequence number.
     Tab((u64, WorkerEvent)),
+    /// The phone has had no link for [`DISCONNECTED_MAX_MS`].
+    Disconnected,
     /// The user has chosen the rumor with this index.
     Start(u8),
     /// The timer that resets the blue screen has expired.
@@ -78,6 +87,8 @@ impl Component for Room {
             sent_report: None,
             sent_ms: 0.0,
             retry_timer: None,
+            needs_seat: true,
+            disconnection_timer: None,
             highlight_timer: None,
             _other_code: page::on_hash_change(|_| page::reload()),
         };
@@ -89,7 +100,7 @@ impl Component for Room {
         match message {
             Msg::Seat(response) => {
                 if let Some(seat) = self.read_response(response)
-                    && self.tab.badge().is_none()
+                    && self.needs_seat
                 {
                     self.join(seat);
                 }
@@ -102,12 +113,14 @@ impl Component for Room {
             Msg::Tab((generation, event)) => {
                 let before = self.arrival().cloned();
                 self.tab.on_event(generation, event);
+                self.watch_connection(ctx);
                 if self.arrival().is_some_and(|arrival| Some(arrival) != before.as_ref()) {
                     let link = ctx.link().clone();
                     self.highlight_timer =
                         Some(Timeout::new(HIGHLIGHT_MS, move || link.send_message(Msg::Fade)));
                 }
             }
+            Msg::Disconnected => self.needs_seat = true,
             Msg::Start(text) => self.start_rumor(text),
             Msg::Fade => self.highlight_timer = None,
         }
@@ -116,7 +129,6 @@ impl Component for Room {
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        let status = self.tab.status();
         let seat = if self.refusal.is_none() { self.number.zip(self.host()) } else { None };
         let (title, text) = match (self.refusal, seat, self.tab.failure()) {
             (Some(Refusal::InvalidCode), ..) => (
@@ -126,7 +138,7 @@ impl Component for Room {
             (Some(Refusal::Full), ..) => ("The room is full".into(), String::new()),
             (_, Some((number, _)), _) => describe(self.arrival(), number),
             (.., Some(why)) => ("This page cannot join the cluster".into(), why.into()),
-            _ if status.is_some_and(|status| status.error.is_some()) => {
+            _ if self.disconnection_timer.is_some() => {
                 ("No connection".into(), "Retrying. If the demo was restarted, scan its new code.".into())
             }
             _ => ("Joining…".into(), String::new()),
@@ -162,13 +174,28 @@ impl Room {
         self.tab.status()?.arrival.as_ref()
     }
 
-    /// Requests a seat if the phone has none, or else reports its state if that has changed or is due again.
+    fn watch_connection(&mut self, ctx: &Context<Self>) {
+        if self.host().is_some() {
+            self.disconnection_timer = None;
+            self.needs_seat = false;
+        } else if self.disconnection_timer.is_none()
+            && self.tab.status().is_some_and(|status| status.error.is_some())
+        {
+            let link = ctx.link().clone();
+            self.disconnection_timer =
+                Some(Timeout::new(DISCONNECTED_MAX_MS, move || link.send_message(Msg::Disconnected)));
+        }
+    }
+
+    /// Requests a seat if the phone needs one, or else reports its state if that has changed or is due again.
     fn send_due_request(&mut self, ctx: &Context<Self>) {
         if self.retry_timer.is_some() || self.refusal.is_some() {
             return;
         }
-        if let Some(badge) = self.tab.badge().map(str::to_owned) {
-            let Some(host) = self.host().cloned() else { return };
+        if !self.needs_seat {
+            let Some((badge, host)) = self.tab.badge().map(str::to_owned).zip(self.host().cloned()) else {
+                return;
+            };
             let report = PhoneReport { host, arrival: self.arrival().cloned() };
             if self.sent_report.as_ref() == Some(&report)
                 && now_ms() < self.sent_ms + REPORT_INTERVAL_MS as f64
@@ -210,6 +237,8 @@ impl Room {
         let base = page::own_socket_address().unwrap_or_default();
         let urls = seeds.iter().map(|number| format!("{base}/{}", route(&format!("{number}/gossip"))));
         credentials::set_badge(Some(badge));
+        self.needs_seat = false;
+        self.disconnection_timer = None;
         self.tab.join(cluster, urls.collect(), tuning);
     }
 

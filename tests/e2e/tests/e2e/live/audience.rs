@@ -77,6 +77,20 @@ async fn projected_page_shows_twelve_phones_receive_a_rumor_also_after_sleeping(
 }
 
 #[tokio::test]
+async fn phone_moves_to_a_running_node_once_both_of_its_own_have_crashed() {
+    let cluster = start_room().await;
+    let phone = Browser::start().await;
+    phone.open(&cluster.printed("Room: ").await).await;
+    phone.slow_text(&by_testid("room-name"), |name| name == "Fig").await;
+    for node in ["n1", "n2"] {
+        let (status, body) =
+            cluster.send(2, Method::POST, &format!("demo/stop?node={node}"), &json!({})).await;
+        assert!(status < 300, "{body}");
+    }
+    phone.slow_text(&by_testid("room"), |text| text.contains("You are Fig, connected to n3")).await;
+}
+
+#[tokio::test]
 async fn token_of_a_room_grants_nothing_else_and_a_report_needs_a_badge() {
     let cluster = start_room().await;
     let link = cluster.printed("Room: ").await;
