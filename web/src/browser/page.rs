@@ -460,6 +460,11 @@ pub fn on_leave(mut left: impl FnMut() + 'static) -> Listener {
     Listener::new(&window(), "pagehide", move |_| left())
 }
 
+/// Calls `prepare` before the browser prints the page.
+pub fn on_print(mut prepare: impl FnMut() + 'static) -> Listener {
+    Listener::new(&window(), "beforeprint", move |_| prepare())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

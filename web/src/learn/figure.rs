@@ -5,6 +5,7 @@ use super::model::chapter::FIRST_SEED;
 use super::model::run::NodeAction;
 use super::player::Player;
 use crate::browser::visibility::InView;
+use crate::browser::{Listener, page};
 use crate::draw::stage::{Moment, Scene, Stage};
 use crate::ui::Button;
 use std::cell::RefCell;
@@ -29,6 +30,8 @@ pub(super) enum Msg {
     ToggleSplit,
     /// The script has split or healed the network, which renames a button.
     NetworkChanged,
+    /// The page is about to be printed, so the figure shows its result.
+    Print,
 }
 
 pub(super) struct Figure {
@@ -40,6 +43,7 @@ pub(super) struct Figure {
     is_in_view: bool,
     canvas: NodeRef,
     _in_view: Option<InView>,
+    _print: Listener,
 }
 
 impl Component for Figure {
@@ -48,6 +52,7 @@ impl Component for Figure {
 
     fn create(ctx: &Context<Self>) -> Self {
         let run = (CHAPTERS[ctx.props().chapter].experiments[0].start)(FIRST_SEED);
+        let link = ctx.link().clone();
         Self {
             player: Rc::new(RefCell::new(Player::new(run))),
             experiment: Some(0),
@@ -55,6 +60,7 @@ impl Component for Figure {
             is_in_view: false,
             canvas: NodeRef::default(),
             _in_view: None,
+            _print: page::on_print(move || link.send_message(Msg::Print)),
         }
     }
 
@@ -69,6 +75,12 @@ impl Component for Figure {
                 return true;
             }
             Msg::NetworkChanged => return true,
+            Msg::Print => {
+                player.run.finish();
+                // A new subject ends a pause of the stage.
+                self.input_count += 1;
+                return true;
+            }
             Msg::Start(experiment) => {
                 self.experiment = Some(experiment);
                 player.run = (CHAPTERS[ctx.props().chapter].experiments[experiment].start)(

@@ -175,6 +175,14 @@ async fn article_scrolls_by_keyboard_and_prints_whole() {
 }
 
 #[tokio::test]
+async fn printed_figures_show_their_results_without_having_played() {
+    let (browser, _server) = open("#/learn", Viewport::DESKTOP).await;
+    browser.text(&by_testid("figure-bucket"), |text| text.contains("0 writes")).await;
+    browser.devtools("Page.printToPDF", json!({})).await;
+    browser.text(&by_testid("figure-bucket"), |text| text.contains("9 writes")).await;
+}
+
+#[tokio::test]
 async fn back_button_returns_to_the_section_that_was_in_view() {
     let (browser, _server) = open("#/learn", Viewport::DESKTOP).await;
     browser.text(&by_testid("figure-bucket"), |_| true).await;

@@ -158,24 +158,27 @@ fn describe(run: &Run, scene: &mut Scene) {
         counted(sent_count, "write", "writes"),
         counted(sizes.len(), "message", "messages")
     );
-    scene.detail = describe_delays(run, writer);
+    scene.detail = describe_delays(run, writer, sent_count);
 }
 
 /// Continues the headline, which counts the messages of `writer`.
-fn describe_delays(run: &Run, writer: u32) -> String {
+fn describe_delays(run: &Run, writer: u32, sent_count: usize) -> String {
+    let have = if sent_count == 1 { "has" } else { "have" };
     let is_own_write = |act: &Act| matches!(act, Act::Set { node, .. } if *node == writer);
     let own_writes = run.sim.acts_done().iter().filter(|timed| is_own_write(&timed.act));
     let written_at: Vec<Instant> = own_writes.map(|timed| Instant::ZERO + timed.at_us).collect();
     if key_count(run, writer) as usize > written_at.len() {
-        return format!("have left {}, including those that it has forwarded.", node_name(writer));
+        return format!("{have} left {}, including those that it has forwarded.", node_name(writer));
     }
-    let sent_count = sent(run, writer).map(|flight| flight.writes as usize).sum();
     let unsent_count = written_at.len().saturating_sub(sent_count);
     if unsent_count > 0 && !run.is_running(writer) {
         return format!("had left the writer when it crashed with {unsent_count} more.");
     }
     if unsent_count > 0 && is_deferring(run, writer) {
-        return format!("have left the writer, and {} for a token.", counted(unsent_count, "waits", "wait"));
+        return format!(
+            "{have} left the writer, and {} for a token.",
+            counted(unsent_count, "waits", "wait")
+        );
     }
     let is_immediate = |flight: &InFlight| {
         flight.writes == 1
@@ -184,10 +187,10 @@ fn describe_delays(run: &Run, writer: u32) -> String {
     let delayed: Vec<u32> =
         sent(run, writer).filter(|flight| !is_immediate(flight)).map(|flight| flight.writes).collect();
     match delayed[..] {
-        [] if unsent_count == 0 => "have left the writer, without waiting.".to_owned(),
-        [] => "have left the writer.".to_owned(),
-        [size @ (2..)] => format!("have left the writer. {size} had to wait, and left together."),
-        _ => format!("have left the writer. {} had to wait.", delayed.iter().sum::<u32>()),
+        [] if unsent_count == 0 => format!("{have} left the writer, without waiting."),
+        [] => format!("{have} left the writer."),
+        [size @ (2..)] => format!("{have} left the writer. {size} had to wait, and left together."),
+        _ => format!("{have} left the writer. {} had to wait.", delayed.iter().sum::<u32>()),
     }
 }
 
