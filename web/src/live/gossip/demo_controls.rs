@@ -67,7 +67,8 @@ pub(super) fn fault_controls(screen: &Screen, topic: Option<Topic>) -> Html {
     } else {
         quiet("Heal the network", Action::Heal)
     };
-    html! { <>{ network }if !demo.stopped.is_empty() { { quiet("Restart all", Action::Reset) } }</> }
+    let reset_label = if demo.far_side.is_empty() { "Restart all" } else { "Restart and heal" };
+    html! { <>{ network }if !demo.stopped.is_empty() { { quiet(reset_label, Action::Reset) } }</> }
 }
 
 fn strategy_selector(selected: Strategy, on_strategy: Callback<Strategy>) -> Html {

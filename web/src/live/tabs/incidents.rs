@@ -100,7 +100,10 @@ fn Incident(IncidentProps { screen, index, is_lead, shows_causes }: &IncidentPro
     let toggle = is_expanded.clone();
     let groups = &screen.summary.groups;
     let group = &groups[*index];
+    let has_lost_node = group.symptoms.iter().any(|symptom| symptom.then.as_deref() == Some(NODE_LOST));
     let label = match group.is_open() {
+        // The instance may still be failing.
+        false if has_lost_node && is_service_failure(group) => "node lost",
         false => "resolved",
         true if group.needs_attention() => group.severity.as_str(),
         true => "maintenance",

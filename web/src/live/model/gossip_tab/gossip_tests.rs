@@ -203,6 +203,29 @@ fn burst_waits_for_tokens_and_arrives() {
 }
 
 #[test]
+fn result_of_an_earlier_burst_does_not_count_beyond_a_split() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Bucket));
+    visitor.watch("burst", 14);
+    visitor.watch("split", 2);
+    let scenes = visitor.watch("burst", 14);
+    assert_story(&scenes, &["3 of 5. nodes have write 9, which cannot cross the split"]);
+    for scene in &scenes[5..] {
+        assert!(!scene.headline.contains("reached"), "{}", scene.headline);
+        assert_eq!(looks(scene)[3..], [Look::Hollow; 2], "{}", scene.headline);
+    }
+}
+
+#[test]
+fn counter_reports_the_increments_that_a_crash_has_lost() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Counter));
+    for (action, seconds) in [("split", 2), ("count", 12), ("stop?node=n4", 0), ("stop?node=n5", 1)] {
+        visitor.watch(action, seconds);
+    }
+    assert_story(&visitor.watch("reset", 12), &["The sum is 3 on all 5 nodes. 2 increments are missing"]);
+    assert_eq!(visitor.scene().legend[0].text, "has the remaining increments");
+}
+
+#[test]
 fn counter_shows_partial_sums_and_both_sides_of_a_split() {
     let mut visitor = Visitor::new(Subject::Topic(Topic::Counter));
     let scenes = visitor.watch("count", 12);

@@ -127,15 +127,32 @@ impl<'a> Values<'a> {
         self.groups.iter().all(|group| to_number(group.entry) <= Some(goal)).then_some(goal)
     }
 
+    /// Returns the number in an entry. A register that an earlier burst has written contains none of the latest one's writes.
+    fn progress(&self, entry: &SampledEntry) -> Option<i64> {
+        let is_earlier =
+            |experiment: &Experiment| experiment.started_us.is_none_or(|us| entry.stamp_us < Some(us));
+        if self.topic == Some(Topic::Bucket) && self.experiment.is_some_and(is_earlier) {
+            Some(0)
+        } else {
+            to_number(entry)
+        }
+    }
+
+    /// Returns the number of increments that no running node has after an experiment, if there are any.
+    fn lost_count(&self) -> Option<usize> {
+        let missing = self.goal()? - to_number(self.agreed()?.entry)?;
+        usize::try_from(missing).ok().filter(|count| *count > 0 && !self.is_playing)
+    }
+
     fn count_with(&self, number: i64) -> usize {
-        let matching = self.groups.iter().filter(|group| to_number(group.entry) == Some(number));
+        let matching = self.groups.iter().filter(|group| self.progress(group.entry) == Some(number));
         matching.map(|group| group.count).sum()
     }
 
     fn look(&self, entry: &SampledEntry) -> Look {
         let is_final = match self.topic {
             Some(Topic::Bucket | Topic::Counter) if self.is_playing && self.goal().is_some() => {
-                to_number(entry) == self.goal()
+                self.progress(entry) == self.goal()
             }
             // Equal sums on both sides of a split can consist of different increments.
             Some(Topic::Counter) if self.is_split && self.goal().is_some() => to_number(entry) == self.goal(),
@@ -189,6 +206,9 @@ impl<'a> Values<'a> {
             Some(Topic::Config) => {
                 vec![LegendItem::new(Look::Filled(Color::Rival), "written first"), fresh("written last")]
             }
+            Some(Topic::Counter) if self.lost_count().is_some() => {
+                vec![fresh("has the remaining increments")]
+            }
             Some(Topic::Counter) => vec![fresh("has every increment")],
             Some(Topic::Bucket) => {
                 vec![LegendItem::new(Look::Hollow, "number of writes received"), fresh("has them all")]
@@ -202,7 +222,7 @@ impl<'a> Values<'a> {
         let writer = changes.clone().rfind(|change| change.from.is_none() && change.write.is_some());
         let writer = writer.and_then(|change| cast.index(&change.member));
         let number_on = |index: usize, shown_ms: u64| {
-            to_number(cast.state.history.shown(&cast.rows[index].id, shown_ms)?.entry.as_ref()?)
+            self.progress(cast.state.history.shown(&cast.rows[index].id, shown_ms)?.entry.as_ref()?)
         };
         let others = self.shown.iter().filter(|(index, _)| Some(*index) != writer);
         // A write that is on its way has left the queue.
@@ -277,7 +297,14 @@ impl<'a> Values<'a> {
                 let complete = self.count_with(goal);
                 (self.describe_sums(), format!("{complete} of {node_count} nodes have every increment"))
             }
-            Some(group) => (format!("The sum is {} on {}", group.text, all_nodes(node_count)), String::new()),
+            Some(group) => {
+                let describe_loss = |count| {
+                    let missing = counted(count, "increment is", "increments are");
+                    format!("{missing} missing; a crash loses those that a node has not sent")
+                };
+                let detail = self.lost_count().map(describe_loss).unwrap_or_default();
+                (format!("The sum is {} on {}", group.text, all_nodes(node_count)), detail)
+            }
             None if self.groups.is_empty() => {
                 ("Nothing counted yet".to_owned(), "Each node keeps its own sum".to_owned())
             }
