@@ -84,7 +84,8 @@ fn add_dependencies(manifest: &str, other: &str) -> Result<String> {
     let (_, table) = other.split_once(DEPENDENCIES).context("the package has no dependencies")?;
     let mut added = DEPENDENCIES.to_owned();
     for line in table.lines().take_while(|line| !line.starts_with('[')) {
-        if manifest.lines().all(|existing| key_of(existing) != key_of(line)) {
+        let mut regular = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
+        if regular.all(|existing| key_of(existing) != key_of(line)) {
             added += &format!("{}\n", line.replace(", optional = true", ""));
         }
     }
