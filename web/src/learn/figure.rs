@@ -30,8 +30,8 @@ pub(super) enum Msg {
     ToggleSplit,
     /// The script has split or healed the network, which renames a button.
     NetworkChanged,
-    /// The page is about to be printed, so the figure shows its result.
-    Print,
+    /// The run has skipped to its result, because the page is about to be printed.
+    Skipped,
 }
 
 pub(super) struct Figure {
@@ -52,15 +52,22 @@ impl Component for Figure {
 
     fn create(ctx: &Context<Self>) -> Self {
         let run = (CHAPTERS[ctx.props().chapter].experiments[0].start)(FIRST_SEED);
+        let player = Rc::new(RefCell::new(Player::new(run)));
+        let printed = Rc::clone(&player);
         let link = ctx.link().clone();
+        // After a slow update, Yew would postpone the rendering until the page has been printed.
+        let _print = page::on_print(move || {
+            printed.borrow_mut().run.finish();
+            link.send_message(Msg::Skipped);
+        });
         Self {
-            player: Rc::new(RefCell::new(Player::new(run))),
+            player,
             experiment: Some(0),
             input_count: 0,
             is_in_view: false,
             canvas: NodeRef::default(),
             _in_view: None,
-            _print: page::on_print(move || link.send_message(Msg::Print)),
+            _print,
         }
     }
 
@@ -75,8 +82,7 @@ impl Component for Figure {
                 return true;
             }
             Msg::NetworkChanged => return true,
-            Msg::Print => {
-                player.run.finish();
+            Msg::Skipped => {
                 // A new subject ends a pause of the stage.
                 self.input_count += 1;
                 return true;

@@ -178,8 +178,14 @@ async fn article_scrolls_by_keyboard_and_prints_whole() {
 async fn printed_figures_show_their_results_without_having_played() {
     let (browser, _server) = open("#/learn", Viewport::DESKTOP).await;
     browser.text(&by_testid("figure-bucket"), |text| text.contains("0 writes")).await;
+    // Yew postpones a rendering after 16 ms, which a loaded machine can need for any step.
+    let record = "const now = Date.now();
+        Date.now = () => now;
+        addEventListener('afterprint', () => window.printed = document.querySelector('[data-testid=figure-bucket]').textContent)";
+    browser.script(record, vec![]).await;
     browser.devtools("Page.printToPDF", json!({})).await;
-    browser.text(&by_testid("figure-bucket"), |text| text.contains("9 writes")).await;
+    let printed = browser.script("return window.printed", vec![]).await;
+    assert!(printed.as_str().is_some_and(|text| text.contains("9 writes")), "{printed}");
 }
 
 #[tokio::test]

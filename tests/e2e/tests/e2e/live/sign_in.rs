@@ -6,7 +6,8 @@ use super::page::{
     LIMIT, MockServer, QUICK, address, click_in_menu, confirm, connect_to, count, fill, kill,
     open_second_tab, open_tab, put, select_key, select_node, set_in_page, submit_write, texts, view,
     wait_for_all_nodes, wait_for_connected_node, wait_for_count, wait_for_element, wait_for_member_count,
-    wait_for_outcome, wait_for_role, wait_for_script, wait_for_state, wait_for_text, wait_for_value,
+    wait_for_members, wait_for_outcome, wait_for_role, wait_for_script, wait_for_state, wait_for_text,
+    wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -203,6 +204,28 @@ async fn failover_to_another_machine_uses_https_and_asks_for_a_sign_in() {
     wait_for_connected_node(&browser, "b").await;
     set_in_page(&browser, "color", "teal").await;
     wait_for_value(&browser, "color", "teal").await;
+}
+
+#[tokio::test]
+async fn second_failover_asks_for_a_sign_in_at_a_member_that_has_joined_since_the_first() {
+    // The demo creates the cluster key.
+    drop(Cluster::with_key(1, &[]).await);
+    let first = Server::node(&free_address(), &["--name", "a"]).await;
+    let second = Server::node(&free_address(), &["--name", "b", "--join", &first.url()]).await;
+    let browser = Browser::start().await;
+    browser.open(&first.url()).await;
+    wait_for_state(&browser, "sign-in").await;
+    sign_in(&browser, &shell("rumormill token --role admin"), "role admin").await;
+    wait_for_text(&browser, "status-chip", &["2 nodes"]).await;
+    drop(first);
+    wait_for_connected_node(&browser, "b").await;
+
+    let third = Server::node(&free_address(), &["--name", "c", "--join", &second.url()]).await;
+    open_tab(&browser, "nodes").await;
+    wait_for_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "alive", 2).await;
+    drop(second);
+    wait_for_text(&browser, "live-sign-in", &[third.address()]).await;
 }
 
 #[tokio::test]

@@ -424,6 +424,16 @@ fn restarted_node_is_marked_and_does_not_change_the_time() {
 }
 
 #[test]
+fn node_that_joins_a_lone_writer_counts_as_having_the_write() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Spread));
+    for node in 2..=5 {
+        visitor.watch(&format!("stop?node=n{node}"), 1);
+    }
+    visitor.watch("write?strategy=hybrid", 6);
+    assert_story(&visitor.watch("restart?node=n3", 8), &["2 of 2 nodes have the write"]);
+}
+
+#[test]
 fn strategy_is_not_guessed() {
     let mut visitor = Visitor::new(Subject::Topic(Topic::Health));
     let title =

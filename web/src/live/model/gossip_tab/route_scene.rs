@@ -125,10 +125,16 @@ pub(super) fn narrate(cast: &mut Cast<'_>, route: &Measurement) {
     } else {
         format!("{reached} of {checked} {noun}")
     };
+    // These nodes have the write, but are not on its route.
+    let late = cast.count(Look::Outlined(Color::Fresh));
     cast.scene.headline = match route.duration_us() {
         Some(duration_us) if route.stops.len() > 1 => {
             let qualifier = if has_notable_error(route) { "about " } else { "" };
             format!("{extent} in {qualifier}{}", span(duration_us))
+        }
+        _ if late > 0 => {
+            let verb = if reached + late == 1 { "has" } else { "have" };
+            format!("{} of {} {noun} {verb} the write", reached + late, checked + late)
         }
         _ if checked == 1 => format!("{extent} has the write"),
         _ => format!("{extent} have the write"),
