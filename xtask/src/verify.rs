@@ -21,6 +21,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     // The fast checks run first, so that formatting errors are reported immediately.
     checks.run(FORMAT, || process::run(project.cargo().args(["fmt", "--all", "--check"])));
     checks.run("dependencies", || dependencies::check(&project.metadata()?));
+    checks.run("lock files", || check_lock_files(project));
     checks.run("cargo-deny", || check_third_party_crates(project));
     checks.run("self-contained", || standalone::check(project));
     checks.run("packages", || check_packages(project));
@@ -42,6 +43,16 @@ pub(crate) fn run(project: &Project) -> Result<()> {
 pub(crate) fn fix(project: &Project) -> Result<()> {
     clippy(project, &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
     process::run(project.cargo().args(["fmt", "--all"]))
+}
+
+/// Checks the lock files of the separate workspaces, which `verify` does not build.
+fn check_lock_files(project: &Project) -> Result<()> {
+    for directory in ["tests/chitchat", "xtask/platforms/firmware"] {
+        let mut command = project.cargo();
+        command.current_dir(project.root().join(directory));
+        process::run(command.args(["update", "--quiet", "--workspace", "--locked"]))?;
+    }
+    Ok(())
 }
 
 /// Applies `deny.toml`. Only the workflows check for advisories, because that needs a database from GitHub.
