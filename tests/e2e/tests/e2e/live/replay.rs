@@ -15,6 +15,9 @@ const EXPIRY_LIMIT: Duration = Duration::from_secs(30);
 /// Maximum number of history entries in Replay: one for each view that was shown and one for Replay itself.
 const STEPS_MAX: usize = 10;
 
+/// Maximum number of events before all nodes have started. A time limit for these steps would depend on the load.
+const STARTUP_EVENTS_MAX: usize = 500;
+
 async fn is_at(browser: &Browser, place: &str) -> bool {
     browser.script("return location.hash.startsWith(arguments[0])", vec![json!(place)]).await == json!(true)
 }
@@ -51,14 +54,12 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     step(&browser, "to-start").await;
     // The recording starts with the first node, so the others may not be running yet.
     browser.text(&in_replay("status-chip"), |text| text.starts_with("No writes recorded yet")).await;
-    until("the nodes to start", EXPIRY_LIMIT, async || {
-        let has_started = browser.text(&in_replay("status-chip"), |_| true).await == "No writes recorded yet";
-        if !has_started {
-            step(&browser, "step-event").await;
-        }
-        has_started.then_some(())
-    })
-    .await;
+    let mut step_count = 0;
+    while browser.text(&in_replay("status-chip"), |_| true).await != "No writes recorded yet" {
+        step_count += 1;
+        assert!(step_count <= STARTUP_EVENTS_MAX, "the nodes have not started");
+        step(&browser, "step-event").await;
+    }
     browser.text(&dead, |text| text == "alive").await;
     step(&browser, "to-end").await;
     browser.text(&dead, |text| text == "down").await;
