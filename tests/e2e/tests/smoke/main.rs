@@ -72,10 +72,12 @@ async fn break_and_repair_the_demo(page: &Page) {
 async fn read_the_article(page: &Page) {
     page.click("[data-testid=start-learn]").await;
     page.wait_for_text("[data-testid=figure-random]", "8 of 8").await;
-    page.click("[data-testid=contents-both]").await;
+    // WebKit's window is too narrow for the table of contents.
+    page.script("document.querySelector('[data-testid=figure-both]').scrollIntoView({ block: 'center' })")
+        .await;
     page.wait_for_text("[data-testid=figure-both]", "by repair within").await;
     page.click("[data-testid=learn-simulator]").await;
-    page.wait_for_text("[data-testid=covered]", "50 of 50").await;
+    page.wait_for_text("[data-testid=covered]", "all, after").await;
 }
 
 async fn sign_in(page: &Page, cluster: &Cluster) {
