@@ -1,6 +1,6 @@
 //! Loads the state with which an agent starts.
 
-use super::LossMarker;
+use super::loss_marker::LossMarker;
 use crate::cluster::identity::check_stored_identity;
 use crate::cluster::rebuild::{CopySaver, check_stored_epoch};
 use crate::files::Files;
