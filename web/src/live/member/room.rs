@@ -67,7 +67,7 @@ pub enum Msg {
     Retry,
     /// A message from the member's worker, with that worker's sequence number.
     Tab((u64, WorkerEvent)),
-    /// The phone has had no link for [`DISCONNECTED_MAX_MS`].
+    /// The phone has had no link for some seconds.
     Disconnected,
     /// The user has chosen the rumor with this index.
     Start(u8),
