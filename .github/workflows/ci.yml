@@ -40,6 +40,11 @@ jobs:
           path: target/tools
           key: tools-${{ runner.os }}-${{ hashFiles('xtask/src/tools/**') }}-success
           restore-keys: tools-${{ runner.os }}-${{ hashFiles('xtask/src/tools/**') }}-
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      # xtask installs system packages only as root on Debian.
+      - run: sudo apt-get update && sudo apt-get install --yes fonts-dejavu-core
       # Without micromamba, xtask would build cargo-deny from source.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -31,6 +31,11 @@ jobs:
         with:
           key: ${{ matrix.group }}
           cache-on-failure: true
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      # xtask installs system packages only as root on Debian.
+      - run: sudo apt-get update && sudo apt-get install --yes fonts-dejavu-core
       # rust-cache keeps empty directories here, which would pass for installed tools.
       - run: rm -rf target/tools
       - run: cargo xtask test ${{ matrix.group }}

@@ -96,6 +96,8 @@ fn ensure(project: &Project, build: Build, tools: &Tools) -> Result<()> {
     };
     remap_source_paths(&mut command);
     process::run_step("bundling the dashboard", &mut command)?;
+    // Since 0.22, Trunk leaves this file, which would be distributed with the dashboard. Earlier versions have none.
+    let _ = fs::remove_file(build.directory(project).join(".trunk-lock"));
     fs::write(build.stamp_file(project), stamp_content(project, build, &inputs, with)?)
         .context("failed to write the bundle's stamp file")
 }

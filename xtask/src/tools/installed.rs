@@ -21,8 +21,8 @@ const SEMVER_CHECKS_VERSION: &str = "0.52.0";
 /// The version of cargo-deb, which builds the Debian package.
 const CARGO_DEB_VERSION: &str = "3.8.0";
 
-/// The version prefix of Trunk releases that support `Trunk.toml` and `index.html`.
-const TRUNK_LINE: &str = "trunk 0.21.";
+/// The major and minor number of the oldest Trunk that supports `Trunk.toml` and `index.html`.
+const TRUNK_MIN: [u64; 2] = [0, 21];
 
 /// The environment variable that holds the URL of a GitHub mirror to download archives from.
 const MIRROR: &str = "TOOLS_MIRROR";
@@ -40,7 +40,7 @@ struct Tool<'a> {
 /// Installs Trunk unless a suitable version is on `path`.
 pub(super) fn trunk(project: &Project, path: &OsStr) -> Result<()> {
     let found = version(path, "trunk");
-    if found.as_deref().is_some_and(|version| version.starts_with(TRUNK_LINE)) {
+    if found.as_deref().is_some_and(is_suitable_trunk) {
         return Ok(());
     }
     let tool = Tool {
@@ -60,6 +60,13 @@ pub(super) fn trunk(project: &Project, path: &OsStr) -> Result<()> {
         }
     }
     tool.build(project)
+}
+
+/// Returns `true` if the output of `trunk --version` names [`TRUNK_MIN`] or a newer release.
+fn is_suitable_trunk(output: &str) -> bool {
+    let numbers: Vec<_> = output.trim_start_matches("trunk ").split('.').map(str::parse::<u64>).collect();
+    let [Ok(major), Ok(minor), ..] = numbers[..] else { return false };
+    [major, minor] >= TRUNK_MIN
 }
 
 /// Installs wasm-bindgen unless the exact version in the lock file is on `path`.

@@ -8,7 +8,7 @@ use std::{ffi::OsStr, fs, process::Command};
 
 /// The required version of Binaryen. Older versions, such as Debian's 108, cannot read the output of current
 /// Rust compilers.
-const VERSION: &str = "132.0.0";
+const VERSION: &str = "134.0.0";
 
 /// Returns the version of wasm-opt if the required one is installed.
 pub(super) fn installed(project: &Project) -> Option<String> {

@@ -127,6 +127,16 @@ fn versions_in_use_have_checksums() {
 }
 
 #[test]
+fn newer_trunk_is_accepted() {
+    for version in [TRUNK_VERSION, "0.21.0", "0.22.3", "0.100.0", "1.0.0-beta.1"] {
+        assert!(is_suitable_trunk(&format!("trunk {version}")), "{version}");
+    }
+    for output in ["trunk 0.20.3", "trunk 0.9.0", "trunk", ""] {
+        assert!(!is_suitable_trunk(output), "{output}");
+    }
+}
+
+#[test]
 fn version_is_read_from_lock_file() {
     let lock = "[[package]]\nname = \"wasm-bindgen-futures\"\nversion = \"0.4.1\"\n\n\
                 [[package]]\nname = \"wasm-bindgen\"\nversion = \"0.2.130\"\n";
