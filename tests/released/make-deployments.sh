@@ -38,7 +38,8 @@ consume() {
 }
 apply() {
     until "$program" deploy apply shop/conf "$1" --service shop --create --dry-run >>log 2>&1; do sleep 0.1; done
-    "$program" deploy apply shop/conf "$1" --service shop --create --revision "$1" --soak "$2" --spread 1ms --yes
+    "$program" deploy apply shop/conf "$1" --service shop --create --revision "$1" --soak "$2" --spread 1ms \
+        --max-failures none --yes
     "$program" get shop/conf >"$1.json"
 }
 # Waits until $2 machines are in the state $1.
@@ -77,6 +78,6 @@ mkdir -p "$out"
 "$program" service list --json >"$out/services.json"
 kill -STOP $processes
 cp one.json two.json data/instances.json data/history.log data/rollouts.json "$out"
-gzip --best --no-name --stdout data/state.redb >"$out/state.redb.gz"
+pack_store data "$out"
 # Git would not keep the permissions, which `sync` compares.
 tar --create --owner 0 --group 0 --numeric-owner one two trying .trying.sync | gzip --best --no-name >"$out/directories.tar.gz"

@@ -30,6 +30,5 @@ sleep 4
 
 kill -STOP $processes
 for node in keeper restored; do
-    mkdir -p "$folder/dismissal/$node"
-    gzip --best --no-name --stdout "$node/state.redb" >"$folder/dismissal/$node/state.redb.gz"
+    pack_store "$node" "$folder/dismissal/$node"
 done

@@ -55,7 +55,7 @@ until "$program" deploy status shop/large --json | grep -q '"state":"current"'; 
 sleep 4
 
 out="$folder/fleet"
-mkdir -p "$out/hub" "$out/leaf"
+mkdir -p "$out"
 "$program" backup >"$out/backup.jsonl"
 "$program" held --json >"$out/held.json"
 "$program" leaf list --json >"$out/leaves.json"
@@ -63,7 +63,7 @@ mkdir -p "$out/hub" "$out/leaf"
 kill -STOP $processes
 cp test-fleet-key till.leaf removed.leaf "$out"
 for node in hub leaf; do
-    gzip --best --no-name --stdout "$node/state.redb" >"$out/$node/state.redb.gz"
+    pack_store "$node" "$out/$node"
     for file in history.log instances.json rollouts.json; do
         [ ! -f "$node/$file" ] || cp "$node/$file" "$out/$node"
     done

@@ -29,7 +29,4 @@ start
 "$program" set added 2
 
 kill -STOP $process
-mkdir -p "$folder/log"
-for file in state.redb state.wal; do
-    gzip --best --no-name --stdout "keeper/$file" >"$folder/log/$file.gz"
-done
+pack_store keeper "$folder/log"

@@ -100,6 +100,6 @@ out="$folder/places"
 mkdir -p "$out"
 kill -STOP $processes
 cp node.yaml "$out"
-gzip --best --no-name --stdout hub/state.redb >"$out/state.redb.gz"
+pack_store hub "$out"
 # Git would not keep the permissions, which `sync` compares.
 tar --create --owner 0 --group 0 --numeric-owner passed .passed.sync | gzip --best --no-name >"$out/directories.tar.gz"

@@ -41,4 +41,4 @@ mkdir -p "$folder/rollouts"
 kill -STOP $processes
 cp app.j2 app.conf .app.conf.stable watch-state .watch-state.stable data/rollouts.json data/instances.json \
     data/history.log "$folder/rollouts"
-gzip --best --no-name --stdout data/state.redb >"$folder/rollouts/state.redb.gz"
+pack_store data "$folder/rollouts"

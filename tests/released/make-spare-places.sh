@@ -93,6 +93,6 @@ out="$folder/spare-places"
 mkdir -p "$out"
 kill -STOP $node
 cp node.yaml data/history.log "$out"
-gzip --best --no-name --stdout data/state.redb >"$out/state.redb.gz"
+pack_store data "$out"
 # Git would not keep the permissions, which `sync` compares.
 tar --create --owner 0 --group 0 --numeric-owner taken .taken.sync | gzip --best --no-name >"$out/directories.tar.gz"

@@ -22,7 +22,7 @@ done
 # The nodes have not met yet, so these writes conflict.
 "$program" set mode loser --url http://127.0.0.1:7791
 "$program" set mode winner
-"$program" join "$RUMORMILL_URL" --url http://127.0.0.1:7791
+"$program" join "$RUMORMILL_URL" --merge --url http://127.0.0.1:7791
 until [ "$("$program" members --json 2>>"$work/log" | grep -o '"status":"alive"' | wc -l)" = 2 ]; do sleep 0.1; done
 
 token=$("$program" token --role write)
@@ -87,6 +87,6 @@ kill $keeper
 wait $keeper
 trap 'rm -r "$work"' EXIT
 cp "$work/data/history.log" "$work/data/instances.json" "$folder"
-gzip --best --no-name --stdout "$work/data/state.redb" >"$folder/state.redb.gz"
+pack_store "$work/data" "$folder"
 "$program" sim run "$folder/scenario.yaml" --trace "$work/recording.jsonl"
 gzip --best --no-name --stdout "$work/recording.jsonl" >"$folder/recording.jsonl.gz"

@@ -1,13 +1,14 @@
 //! Generates the fixtures that need a release's libraries. Run it after the scripts, as `README.md` describes.
 //!
-//! It writes a database with rate counts and a shared value to the subdirectory `library`, and lists the contents of
-//! the [`DATABASES`]. It uses the ports 7790 and 7791.
+//! It writes a database with rate counts and a shared value to the subdirectory `library`, saves a replica, and lists the contents of
+//! the [`DATABASES`]. It uses the ports 7790 to 7793.
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use rumormill_core::store::{Limits, Reading};
 use rumormill_core::{Generation, NodeId, Writer};
 use rumormill_disk::{Disk, LockedDirectory};
 use rumormill_node::Node;
+use rumormill_replica::{Replica, Text};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -15,6 +16,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+const STORE_FILES: [&str; 2] = ["state.redb", "state.wal"];
 
 const WINDOW: Duration = Duration::from_secs(24 * 3_600);
 
@@ -34,7 +37,10 @@ async fn main() -> Result<()> {
     let data = work.join("data");
     write_values(&data).await?;
     fs::create_dir_all(release.join("library"))?;
-    compress(&fs::read(data.join("state.redb"))?, &release.join("library/state.redb.gz"))?;
+    for name in STORE_FILES {
+        compress(&fs::read(data.join(name))?, &release.join(format!("library/{name}.gz")))?;
+    }
+    fs::write(release.join("replica-snapshot"), save_replica().await?)?;
     for (directory, cluster, node) in DATABASES {
         list_contents(&release.join(directory), cluster, node, &work.join(directory))?;
     }
@@ -53,7 +59,7 @@ async fn write_values(data: &Path) -> Result<()> {
             assert!(limit.check("abc").is_allowed());
         }
     }
-    helper.join(&keeper.url()).await?;
+    helper.merge_with(&keeper.url()).await?;
     for node in ["keeper", "helper"] {
         let segment = format!("rumormill:rate:api:{}:{node}:0", WINDOW.as_millis());
         while keeper.get_as::<Vec<u8>>(&segment).await?.is_none() {
@@ -65,11 +71,26 @@ async fn write_values(data: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Returns the snapshot of a replica that has synchronised with the founder of its cluster.
+async fn save_replica() -> Result<Vec<u8>> {
+    let builder = |name: &str, listen: &str| {
+        let builder = Replica::builder("text", |writer| Text::new(writer.node, writer.generation));
+        builder.name(name).listen(listen).insecure()
+    };
+    let helper = builder("helper", "127.0.0.1:7793").start().await?;
+    helper.write(|text, now| text.set("größe", now).expect("the text is short")).await?;
+    let keeper = builder("keeper", "127.0.0.1:7792").join(helper.url()).start().await?;
+    keeper.wait_for(|text| !text.value().is_empty()).await?;
+    Ok(keeper.save().await?)
+}
+
 /// Writes `contents.txt.gz`: the epoch, the number of tombstones, and each key with its value and expiry time.
 fn list_contents(directory: &Path, cluster: &str, node: &str, copy: &Path) -> Result<()> {
     fs::create_dir_all(copy)?;
-    let mut packed = GzDecoder::new(File::open(directory.join("state.redb.gz"))?);
-    io::copy(&mut packed, &mut File::create(copy.join("state.redb"))?)?;
+    for name in STORE_FILES {
+        let mut packed = GzDecoder::new(File::open(directory.join(format!("{name}.gz")))?);
+        io::copy(&mut packed, &mut File::create(copy.join(name))?)?;
+    }
     let writer = Writer { node: NodeId::new(node)?, generation: Generation(1) };
     let store = Disk::open(LockedDirectory::take(copy)?, cluster, writer, Limits::default())?.store;
 

@@ -15,7 +15,7 @@ use std::io::Read;
 const SCENARIO: &[u8] = include_bytes!("../../tests/released/0.1.0/scenario.yaml");
 
 /// The recording of each release, with its numbers of nodes and records.
-const RECORDINGS: [(&str, usize, usize); 8] = [
+const RECORDINGS: [(&str, usize, usize); 9] = [
     ("0.1.0", 5, 889),
     ("0.1.1", 6, 327),
     ("0.2.0", 6, 332),
@@ -24,6 +24,7 @@ const RECORDINGS: [(&str, usize, usize); 8] = [
     ("0.5.0", 6, 332),
     ("0.6.0", 6, 332),
     ("0.7.0", 5, 980),
+    ("0.8.0", 6, 1_529),
 ];
 
 /// Asserts that the JSON form of `now` contains every field and value in `before`. `now` may have additional

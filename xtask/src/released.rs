@@ -29,17 +29,18 @@ struct Release {
     commit: &'static str,
 }
 
-const LATEST: Release = Release { version: "0.7.0", commit: "5fba39f70dd4c736e784943ba24b949798aedfd5" };
+const LATEST: Release = Release { version: "0.8.0", commit: "647325bce9cbf89b386e8fabc2c4039a57cfe3a1" };
 
 /// The workspace version of the working tree.
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 
 /// The packages that have a public Rust API, and their directories.
-const LIBRARIES: [(&str, &str); 5] = [
+const LIBRARIES: [(&str, &str); 6] = [
     ("core", "core"),
     ("disk", "crates/disk"),
     ("api", "crates/api"),
     ("sim", "crates/sim"),
+    ("replica", "crates/replica"),
     ("node", "node"),
 ];
 

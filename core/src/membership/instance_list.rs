@@ -40,7 +40,7 @@ pub(crate) type Instances = Map<String, Arc<Instance>>;
 
 /// Returns `true` if metadata with this version summarises a list.
 ///
-/// The mark is part of the version, and not a field of its own, because 0.7.0 derives member records by this rule.
+/// The mark is part of the version, and not a field of its own, because 0.8.0 derives member records by this rule.
 pub(crate) fn version_has_instance_list(version: u64) -> bool {
     version >= MARKED_MIN && version.is_multiple_of(MARKED_STEP)
 }

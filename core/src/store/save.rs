@@ -232,7 +232,6 @@ impl Store {
 
     fn clock_record(&self) -> Saved {
         if self.sync_record.is_some() || !self.cluster_record.is_empty() {
-            // 0.7.0 ignores the last two fields.
             let fields = (self.clock, &self.annotation, &self.cluster_record, self.sync_record);
             return encode_record(CLOCK, &[], Some(&fields));
         }

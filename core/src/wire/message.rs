@@ -29,8 +29,8 @@ pub const VERSION: u16 = 3;
 /// The oldest protocol version that this build supports.
 pub const VERSION_OLDEST: u16 = 3;
 
-/// The feature bits that every [`Hello`] must have. They are always sent, because 0.7.0 uses these features only with a
-/// peer that announces them. `docs/internals/protocol.md` lists the meaning of each bit.
+/// The feature bits that every [`Hello`] must have. They are always sent, because 0.8.0 rejects a peer
+/// without them. `docs/internals/protocol.md` lists the meaning of each bit.
 #[doc(hidden)]
 pub const REQUIRED_FEATURES: u64 = 1 | 4 | 32 | 64 | 512 | 1_024 | 2_048 | 8_192 | 16_384 | 65_536;
 

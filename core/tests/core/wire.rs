@@ -14,8 +14,8 @@ use rumormill_core::{
 const NOW: Instant = Instant::from_micros(5_000_000);
 const LINK: LinkId = LinkId::Accepted(1);
 
-/// The feature bits that every engine of 0.7.0 sets, whatever its role, state and codec.
-const FEATURES_OF_0_7: [u64; 10] = [1, 4, 32, 64, 512, 1_024, 2_048, 8_192, 16_384, 65_536];
+/// The feature bits that every engine of 0.8.0 sets, whatever its role, state and codec.
+const FEATURES_OF_0_8: [u64; 10] = [1, 4, 32, 64, 512, 1_024, 2_048, 8_192, 16_384, 65_536];
 
 fn engine() -> Engine<Store> {
     let mut engine =
@@ -106,9 +106,9 @@ fn invalid_hello_is_rejected() {
 #[test]
 fn peer_without_a_required_feature_is_rejected() {
     let name = "x".repeat(NODE_ID_BYTES_MAX);
-    let advice = format!("'{name}' lacks a required feature; upgrade it to 0.7.0 first");
+    let advice = format!("'{name}' lacks a required feature; upgrade it to 0.8.0 first");
     for codec in Codec::ALL {
-        for bit in FEATURES_OF_0_7 {
+        for bit in FEATURES_OF_0_8 {
             let old = Hello { node: id(&name), features: wire::REQUIRED_FEATURES & !bit, ..hello() };
             refuses(codec, &[wire::encode_hello(&old, codec).to_vec()], CloseCode::Version, &advice);
         }
@@ -116,8 +116,8 @@ fn peer_without_a_required_feature_is_rejected() {
 }
 
 #[test]
-fn features_of_0_7_are_announced_and_sufficient() {
-    let features = FEATURES_OF_0_7.iter().sum();
+fn features_of_0_8_are_announced_and_sufficient() {
+    let features = FEATURES_OF_0_8.iter().sum();
     for codec in Codec::ALL {
         let mut engine = engine();
         link_up(&mut engine, codec);

@@ -85,7 +85,7 @@ pub struct MachineReport {
     pub has_fallback: bool,
     /// Whether the node must wait, for up to two seconds, until another node acknowledges this report.
     pub needs_ack: bool,
-    /// Whether the consumer knows the extended deployment options and bundle format.
+    /// Unused. It keeps its position in stored reports.
     #[serde(default)]
     pub knows_options: bool,
     /// The latest version that the machine has rejected, or that has broken its service. The node remembers it until the
@@ -101,7 +101,7 @@ pub struct MachineReport {
     /// Whether another program has added files to the directory.
     #[serde(default)]
     pub has_added_files: bool,
-    /// Whether a template lists keys, services or members, of which the machine can read only a part.
+    /// Whether a template names a set or a counter, which the machine cannot receive because it is a leaf.
     #[serde(default)]
     pub has_partial_data: bool,
     /// Whether the consumer also waits for its admission while its service is unhealthy, and before a retry.

@@ -101,7 +101,7 @@ pub struct RolloutStart {
 pub struct RolloutWarning {
     /// Names of the nodes.
     pub nodes: Vec<String>,
-    /// One of `excluded`, `left`, `forgotten` and `outdated`.
+    /// One of `excluded`, `left` and `forgotten`.
     pub cause: String,
     /// A sentence that names the nodes and the consequence.
     pub detail: String,
@@ -114,7 +114,7 @@ pub struct RolloutWarning {
 pub struct Obstacle {
     /// Name of the node.
     pub node: String,
-    /// One of `down`, `unresponsive`, `no-consumer`, `unhealthy`, `no-check` and `outdated`.
+    /// One of `down`, `unresponsive`, `no-consumer`, `unhealthy` and `no-check`.
     pub cause: String,
     /// A sentence that names the node, the cause and the remedy.
     pub detail: String,

@@ -198,7 +198,7 @@ pub enum Cause {
     Write,
 }
 
-/// A special case of a [`Cause`]. That enum cannot grow, because 0.7.0 must be able to decode it.
+/// A special case of a [`Cause`]. That enum cannot grow, because 0.8.0 must be able to decode it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Circumstance {
     /// At the deadline, a participant that had received the value was down.

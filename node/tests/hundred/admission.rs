@@ -57,7 +57,6 @@ impl Leaf {
         report.service = "shop".to_owned();
         report.path = "/etc/shop".to_owned();
         report.keys.push(InstalledKey { key: KEY.to_owned(), version: None, revision: None });
-        report.knows_options = true;
         let connection = dial(&file, hub).await;
         let sent_at = Instant::now();
         let mut leaf = Self {

@@ -57,7 +57,7 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
 }
 
 #[tokio::test]
-async fn status_warns_of_a_member_before_0_7_until_it_is_upgraded() {
+async fn status_warns_of_a_member_before_0_8_until_it_is_upgraded() {
     let node = start().await;
     let connect = async |name: &str, generation: u64, product: &str| {
         let headers = [("user-agent", product)];
@@ -75,15 +75,15 @@ async fn status_warns_of_a_member_before_0_7_until_it_is_upgraded() {
     };
     let warnings = async || node.status().await.expect("a status").warnings;
 
-    let _supported = connect("supported", 1, "rumormill/0.7.0").await;
+    let _supported = connect("supported", 1, "rumormill/0.8.0").await;
     let _later = connect("later", 1, "rumormill/0.10.0").await;
-    let _unknown = connect("unknown", 1, "proxy/0.6.0").await;
-    let outdated = connect("outdated", 1, "rumormill/0.6.0").await;
+    let _unknown = connect("unknown", 1, "proxy/0.7.0").await;
+    let outdated = connect("outdated", 1, "rumormill/0.7.0").await;
     let [warning] = &warnings().await[..] else { panic!("expected one warning") };
-    assert!(warning.ends_with("support: outdated; upgrade them to 0.7.0 first"), "{warning}");
+    assert!(warning.ends_with("support: outdated; upgrade them to 0.8.0 first"), "{warning}");
 
     drop(outdated);
-    let _upgraded = connect("outdated", 2, "rumormill/0.7.0").await;
+    let _upgraded = connect("outdated", 2, "rumormill/0.8.0").await;
     until("the warning to end", async || warnings().await.is_empty().then_some(())).await;
 }
 

@@ -11,9 +11,6 @@ const DEPENDENCIES: &str = "\n[dependencies]\n";
 /// Each package that becomes a private module of `node`: its directory, and the name of that module.
 const PACKAGES: [(&str, &str); 2] = [("crates/agent", "agent"), ("crates/replica", "replica")];
 
-/// The modules of `api` that do so. `node` had their types in 0.7.0.
-const API_MODULES: [&str; 3] = ["access", "prefix", "stopped"];
-
 /// Changes the files of the project, which are keyed by their relative paths.
 pub(super) fn inline_reexports(files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> {
     let mut changed = BTreeMap::new();
@@ -29,20 +26,12 @@ pub(super) fn inline_reexports(files: &mut BTreeMap<String, Vec<u8>>) -> Result<
     // Some items and match arms are unused within one package.
     *root = format!("#![allow(warnings)]\n{root}");
     for (directory, module) in PACKAGES {
-        if let Ok(other) = read(&format!("{directory}/Cargo.toml")) {
-            *root += &format!("mod {module};\n");
-            manifest = add_dependencies(&manifest, other)?;
-        }
+        *root += &format!("mod {module};\n");
+        manifest = add_dependencies(&manifest, read(&format!("{directory}/Cargo.toml"))?)?;
     }
-    // 0.7.0 has no `replica`.
-    if let Ok(page) = read("crates/replica/assets/no-page.html") {
-        for module in API_MODULES {
-            *root += &format!("mod {module};\n");
-        }
-        manifest = manifest
-            .replace("\n[features]\ndefault = [", "\n[features]\nobservers = []\ndefault = [\"observers\", ");
-        changed.insert("node/src/assets/no-page.html".into(), page.to_owned());
-    }
+    manifest = manifest
+        .replace("\n[features]\ndefault = [", "\n[features]\nobservers = []\ndefault = [\"observers\", ");
+    changed.insert("node/src/assets/no-page.html".into(), read("crates/replica/assets/no-page.html")?.into());
     changed.insert("node/Cargo.toml".into(), manifest);
     files.extend(changed.into_iter().map(|(path, text)| (path, text.into_bytes())));
     Ok(())
@@ -59,22 +48,12 @@ fn move_into_node(path: &str, code: &str) -> Option<(String, String)> {
             ));
         }
     }
-    if let Some(name) = path.strip_prefix("crates/api/src/")
-        && API_MODULES.iter().any(|module| name.starts_with(module))
-    {
-        return Some((format!("node/src/{name}"), code.to_owned()));
-    }
-    // The root declares `prefix` itself.
-    path.starts_with("node/src/")
-        .then(|| (path.to_owned(), code.replace("#[doc(hidden)]\npub use rumormill_api::prefix;\n", "")))
+    path.starts_with("node/src/").then(|| (path.to_owned(), code.to_owned()))
 }
 
 fn redirect_paths(mut code: String) -> String {
     for (_, module) in PACKAGES {
         code = code.replace(&format!("rumormill_{module}::"), &format!("crate::{module}::"));
-    }
-    for module in API_MODULES {
-        code = code.replace(&format!("rumormill_api::{module}::"), &format!("crate::{module}::"));
     }
     code
 }

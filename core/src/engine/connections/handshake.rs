@@ -72,7 +72,7 @@ impl<S: State> Engine<S> {
         self.check_intended_endpoints(target.as_ref(), &hello)?;
         if hello.features & wire::REQUIRED_FEATURES != wire::REQUIRED_FEATURES {
             let reason =
-                alloc::format!("'{}' lacks a required feature; upgrade it to 0.7.0 first", hello.node);
+                alloc::format!("'{}' lacks a required feature; upgrade it to 0.8.0 first", hello.node);
             return Err(CloseReason::new(CloseCode::Version, reason));
         }
         if self.suspend_hello_on_name_conflict(id, &hello, bytes) {

@@ -71,7 +71,7 @@ impl Agent {
         self.handle_admitted_inputs(now);
     }
 
-    /// Handles the version of Rumormill that the peer of a new link runs, such as `0.7.0`. Call this before the link's first frame.
+    /// Handles the version of Rumormill that the peer of a new link runs, such as `0.8.0`. Call this before the link's first frame.
     pub fn handle_peer_version(&mut self, link: LinkId, version: &str, now: Instant) {
         self.outdated_members.on_peer_version(link, version, now);
     }

@@ -28,7 +28,7 @@ pub enum Misconfiguration {
     )]
     LoopbackListener { listen: SocketAddr, address: Address },
     #[error(
-        "these members run a release before 0.7.0, which this node does not support: {}; upgrade them to 0.7.0 first",
+        "these members run a release before 0.8.0, which this node does not support: {}; upgrade them to 0.8.0 first",
         format_names(.nodes)
     )]
     OutdatedMembers { nodes: Vec<NodeId> },

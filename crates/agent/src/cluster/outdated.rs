@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use tracing::warn;
 
 /// The major and minor number of the oldest release from which an upgrade is supported.
-const SUPPORTED_MIN: [u64; 2] = [0, 7];
+const SUPPORTED_MIN: [u64; 2] = [0, 8];
 
 /// How long a link is remembered without a handshake. It exceeds the time for which the guard can pause a link.
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(60);
@@ -90,10 +90,10 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers() {
-        for version in ["0.5.0", "0.6.0", "0.6.10"] {
+        for version in ["0.5.0", "0.7.0", "0.7.10"] {
             assert!(is_outdated(version), "{version}");
         }
-        for version in ["0.7.0", "0.8.0", "0.10.0", "1.0.0"] {
+        for version in ["0.8.0", "0.9.0", "0.10.0", "1.0.0"] {
             assert!(!is_outdated(version), "{version}");
         }
     }

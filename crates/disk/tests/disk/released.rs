@@ -10,6 +10,9 @@ use std::io::read_to_string;
 use std::iter;
 use std::path::{Path, PathBuf};
 
+/// The releases that have listed the contents of their databases.
+const LISTED: [&str; 4] = ["0.5.0", "0.6.0", "0.7.0", "0.8.0"];
+
 /// An entry's key, a description of its value, and its expiry time.
 type Row = (String, String, Option<Instant>);
 
@@ -77,7 +80,7 @@ fn assert_has_listed_contents(directory: &str, cluster: &str, node: &str) {
         lines.push(format!("{key}\t{value}\t{:?}", expires.map(|at| at.as_micros())));
     }
     let listed = read_to_string(unpack(&format!("{directory}/contents.txt.gz"))).expect("the list is text");
-    assert_eq!(lines, listed.lines().collect::<Vec<_>>());
+    assert_eq!(lines, listed.lines().collect::<Vec<_>>(), "{directory}");
 }
 
 /// Opens the data directory that release `version` wrote. Asserts that it contains the keys common to the
@@ -176,68 +179,38 @@ fn data_directory_of_0_4_0_contains_every_key() {
 }
 
 #[test]
-fn data_directory_of_0_5_0_contains_every_key() {
-    assert_has_listed_contents("0.5.0", "rumormill", "keeper");
+fn data_directories_since_0_5_0_contain_every_key() {
+    for version in LISTED {
+        assert_has_listed_contents(version, "rumormill", "keeper");
+    }
 }
 
 #[test]
-fn hub_of_0_5_0_keeps_its_epoch_chunks_and_leaves() {
-    assert_has_listed_contents("0.5.0/fleet/hub", "rumormill", "keeper");
+fn hub_keeps_its_epoch_chunks_and_leaves() {
+    for version in LISTED {
+        assert_has_listed_contents(&format!("{version}/fleet/hub"), "rumormill", "keeper");
+    }
 }
 
 #[test]
-fn leaf_of_0_5_0_keeps_its_mirror() {
-    assert_has_listed_contents("0.5.0/fleet/leaf", "(leaf)", "till");
+fn leaf_keeps_its_mirror() {
+    for version in LISTED {
+        assert_has_listed_contents(&format!("{version}/fleet/leaf"), "(leaf)", "till");
+    }
 }
 
 #[test]
-fn library_node_of_0_5_0_keeps_its_rate_counts_and_shared_value() {
-    assert_has_listed_contents("0.5.0/library", "rumormill", "keeper");
+fn library_node_keeps_its_rate_counts_and_shared_value() {
+    for version in LISTED {
+        assert_has_listed_contents(&format!("{version}/library"), "rumormill", "keeper");
+    }
 }
 
 #[test]
-fn data_directory_of_0_6_0_contains_every_key() {
-    assert_has_listed_contents("0.6.0", "rumormill", "keeper");
-}
-
-#[test]
-fn hub_of_0_6_0_keeps_its_epoch_chunks_and_leaves() {
-    assert_has_listed_contents("0.6.0/fleet/hub", "rumormill", "keeper");
-}
-
-#[test]
-fn leaf_of_0_6_0_keeps_its_mirror() {
-    assert_has_listed_contents("0.6.0/fleet/leaf", "(leaf)", "till");
-}
-
-#[test]
-fn library_node_of_0_6_0_keeps_its_rate_counts_and_shared_value() {
-    assert_has_listed_contents("0.6.0/library", "rumormill", "keeper");
-}
-
-#[test]
-fn data_directory_of_0_7_0_contains_every_key() {
-    assert_has_listed_contents("0.7.0", "rumormill", "keeper");
-}
-
-#[test]
-fn hub_of_0_7_0_keeps_its_epoch_chunks_and_leaves() {
-    assert_has_listed_contents("0.7.0/fleet/hub", "rumormill", "keeper");
-}
-
-#[test]
-fn leaf_of_0_7_0_keeps_its_mirror() {
-    assert_has_listed_contents("0.7.0/fleet/leaf", "(leaf)", "till");
-}
-
-#[test]
-fn library_node_of_0_7_0_keeps_its_rate_counts_and_shared_value() {
-    assert_has_listed_contents("0.7.0/library", "rumormill", "keeper");
-}
-
-#[test]
-fn node_of_0_7_0_keeps_its_spare_places() {
-    assert_has_listed_contents("0.7.0/spare-places", "rumormill", "keeper");
+fn node_keeps_its_spare_places() {
+    for version in ["0.7.0", "0.8.0"] {
+        assert_has_listed_contents(&format!("{version}/spare-places"), "rumormill", "keeper");
+    }
 }
 
 #[test]

@@ -290,6 +290,11 @@ mod tests {
             include_str!("../../../../tests/released/0.7.0/scoped-token"),
             1_799_167_588,
         );
+        assert_released_token(
+            include_str!("../../../../tests/released/0.8.0/test-cluster-key"),
+            include_str!("../../../../tests/released/0.8.0/scoped-token"),
+            1_799_525_185,
+        );
     }
 
     fn assert_released_token(key_file: &str, token: &str, created_s: u64) {

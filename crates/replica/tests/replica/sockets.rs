@@ -58,6 +58,21 @@ async fn saved_state_of_0_8_0_opens() {
 }
 
 #[tokio::test]
+async fn released_snapshot_keeps_its_state_and_its_cluster() {
+    let snapshot = include_bytes!("../../../../tests/released/0.8.0/replica-snapshot");
+    let silent_seed = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let seed = format!("http://{}", silent_seed.local_addr().unwrap());
+    let restored = text("text").restore(*snapshot).join(seed).start().await.unwrap();
+    // Only a replica that has synchronised before does not wait for its seed.
+    let value = within_limit(restored.read(|text| text.value().to_owned())).await;
+    assert_eq!(value.unwrap(), "größe");
+
+    let saved = restored.save().await.unwrap();
+    let saved = String::from_utf8_lossy(&saved);
+    assert!(saved.contains(r#""founders":[{"generation":1799525584472,"member":271089215}"#), "{saved}");
+}
+
+#[tokio::test]
 async fn different_kinds_reject_each_other_with_that_reason() {
     let counter = start_with_data(builder("a")).await;
     let text = text("text").join(counter.url()).start().await.unwrap();

@@ -10,11 +10,12 @@ use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
+use std::iter;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-pub(super) const RELEASES: [(&str, u64, u64); 8] = [
+pub(super) const RELEASES: [(&str, u64, u64); 9] = [
     ("0.1.0", 8, 1),
     ("0.1.1", 11, 0),
     ("0.2.0", 15, 1),
@@ -23,14 +24,15 @@ pub(super) const RELEASES: [(&str, u64, u64); 8] = [
     ("0.5.0", 15, 0),
     ("0.6.0", 15, 1),
     ("0.7.0", 15, 1),
+    ("0.8.0", 16, 1),
 ];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
 #[cfg(unix)]
-const CONFIGURED: [&str; 7] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const CONFIGURED: [&str; 8] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 /// The releases that have a history and saved instances.
-const WITH_HISTORY: [&str; 6] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const WITH_HISTORY: [&str; 7] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 pub(super) const PEER: &str = "http://127.0.0.1:7791";
@@ -73,9 +75,12 @@ fn permanent<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
 /// Unpacks a release's data directory into a new directory that is named after `test`.
 pub(super) fn data_directory(version: &str, test: &str) -> PathBuf {
     let path = empty_directory(&format!("{test}-{version}"));
-    let packed = File::open(fixture(&format!("{version}/state.redb.gz"))).expect("the data file exists");
-    let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
-    std::io::copy(&mut GzDecoder::new(packed), &mut file).expect("failed to unpack the data file");
+    let has_log = folder().join(version).join("state.wal.gz").exists();
+    for name in iter::once("state.redb").chain(has_log.then_some("state.wal")) {
+        let packed = File::open(fixture(&format!("{version}/{name}.gz"))).expect("the data file exists");
+        let mut file = File::create(path.join(name)).expect("failed to create the data file");
+        std::io::copy(&mut GzDecoder::new(packed), &mut file).expect("failed to unpack the data file");
+    }
     for name in ["history.log", "instances.json", "rollouts.json"] {
         let released = folder().join(version).join(name);
         if released.exists() {
@@ -151,8 +156,9 @@ fn released_backups_are_restored() {
     let hour_us = hour.duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_micros() as u64;
     for (version, live, expired) in RELEASES {
         let lines = backup(version).into_iter().map(|mut line| {
-            // Keeps this key unexpired on any date.
-            if line["key"] == "lease" {
+            // Keeps these keys unexpired on any date.
+            let key = line["key"].as_str().expect("keys are strings");
+            if key == "lease" || key.starts_with("rumormill:revoked:") {
                 line["expires_us"] = hour_us.into();
             }
             format!("{line}\n")

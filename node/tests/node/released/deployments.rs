@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The releases that have deployments.
-const RELEASES: [&str; 4] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const RELEASES: [&str; 5] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 fn released(version: &str, file: &str) -> Value {
     json_fixture(&format!("{version}/deployments/{file}"))

@@ -6,7 +6,7 @@ use rumormill_testkit::cluster::use_default_cluster;
 use serde_json::Value;
 
 /// The releases that have `held dismiss`.
-const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
+const RELEASES: [&str; 3] = ["0.6.0", "0.7.0", "0.8.0"];
 
 fn start_node(version: &str, name: &str, flags: &[&str]) -> Process {
     let data = data_directory(&format!("{version}/dismissal/{name}"), "dismissal");

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The releases that have leaves.
-const RELEASES: [&str; 3] = ["0.5.0", "0.6.0", "0.7.0"];
+const RELEASES: [&str; 4] = ["0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 /// A copy of the released files for one test.
 struct Fleet {

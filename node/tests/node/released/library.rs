@@ -11,10 +11,11 @@ use rumormill_testkit::cluster::use_default_cluster;
 use std::collections::BTreeSet;
 
 /// The directory of each release, and a time shortly after its requests, in microseconds since the Unix epoch.
-const RELEASES: [(&str, u64); 3] = [
+const RELEASES: [(&str, u64); 4] = [
     ("0.5.0/library", 1_798_859_000_000_000),
     ("0.6.0/library", 1_799_056_400_000_000),
     ("0.7.0/library", 1_799_168_000_000_000),
+    ("0.8.0/library", 1_799_525_700_000_000),
 ];
 
 #[tokio::test]

@@ -24,6 +24,9 @@ mod rollouts;
 /// Deployments to an unhealthy machine.
 #[cfg(unix)]
 mod spare_places;
+/// The default data directories.
+#[cfg(unix)]
+mod state_directory;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

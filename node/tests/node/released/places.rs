@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::process::Command;
 
 /// The releases that have places.
-const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
+const RELEASES: [&str; 3] = ["0.6.0", "0.7.0", "0.8.0"];
 
 /// Starts the hub without its leaf and its consumers.
 fn start_hub(version: &str, test: &str) -> Process {

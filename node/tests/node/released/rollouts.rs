@@ -9,7 +9,7 @@ use std::fs;
 use std::path::PathBuf;
 
 /// The releases that have rollouts.
-const RELEASES: [&str; 5] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const RELEASES: [&str; 6] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 /// Starts the released machine's node, and a second node that replaces the target of its registered checks.
 fn start_nodes(version: &str, test: &str) -> (Process, Process) {

@@ -11,7 +11,7 @@ use std::fs;
 use std::time::Duration;
 
 /// The directories of the releases that have spare places.
-const DIRECTORIES: [&str; 1] = ["0.7.0/spare-places"];
+const DIRECTORIES: [&str; 2] = ["0.7.0/spare-places", "0.8.0/spare-places"];
 
 /// Starts the node without its consumers. Its services are down.
 fn start_unhealthy(directory: &str, test: &str) -> Process {

@@ -6,7 +6,7 @@ use super::scale::Scale;
 use super::study::Study;
 use super::words::{proposed_values, round_figure};
 use crate::protocol::{PlaybackCommand, Report, ReportOptions, Request, SimCommand};
-use crate::route::Route;
+use crate::route::{Route, Section};
 use crate::setup::{Field, LimiterKind, Setup};
 use crate::worker::batch::Queue;
 use crate::worker::batch::queue::tests::work;
@@ -37,6 +37,19 @@ fn link_reproduces_each_prepared_question() {
         assert_eq!(study(&prepared.query()), prepared);
     }
     assert!(Setting::ALL.into_iter().enumerate().all(|(index, setting)| setting as usize == index));
+}
+
+#[test]
+fn released_links_keep_their_settings() {
+    for link in include_str!("../../../../tests/released/0.8.0/experiment-links.txt").lines() {
+        let route = Route::parse(link).expect("a valid route");
+        assert_eq!(route.section, Section::Experiments);
+        let study = study(&route.query);
+        // A prepared question may change its settings.
+        if !route.query.starts_with("question=") {
+            assert_eq!(study.query(), route.query);
+        }
+    }
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub(super) struct GuardedLink {
     pub(super) peer_epoch_id: Option<u32>,
     /// Number of the guard's frames that the driver has not reported as written.
     pub(super) unwritten_guard_frames: u32,
-    /// `None` unless the peer compares identities, which 0.7.0 does not.
+    /// `None` unless the peer compares identities, which an engine without an agent does not.
     pub(super) comparison: Option<Comparison>,
 }
 

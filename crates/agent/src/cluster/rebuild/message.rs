@@ -39,7 +39,7 @@ pub(super) struct Offer {
     pub(super) is_discarding: bool,
     /// Whether a hub is running on the sender's side.
     pub(super) has_hub: Option<bool>,
-    /// The sender's cluster. 0.7.0 omits it, and accepts every cluster.
+    /// The sender's cluster. `None` if the receiver does not compare identities.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) introduction: Option<Introduction>,
 }

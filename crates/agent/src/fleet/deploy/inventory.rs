@@ -23,8 +23,7 @@ use std::rc::Rc;
 /// Maximum number of the keys of leaves that a list has, with problems and without.
 const LEAF_KEYS_MAX: usize = 100;
 
-const PARTIAL_DATA_WARNING: &str = "a template names a set or a counter, which a leaf cannot receive, or a `sync` of 0.7.0 has rendered a partial \
-     listing";
+const PARTIAL_DATA_WARNING: &str = "a template names a set or a counter, which a leaf cannot receive";
 
 pub(crate) struct Inventory<'a> {
     leaf_table: &'a LeafTable,

@@ -46,9 +46,8 @@ impl Installer {
         report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
         self.add_places(report);
         report.rejected_version = self.harmful_version();
-        // Nodes of 0.7.0 warn of a machine without these flags.
+        // Stored reports without these flags are from machines that never claim a place.
         report.knows_admission = true;
-        report.knows_options = true;
         report.knows_spare_places = true;
         self.log_changes(&body.report);
         body

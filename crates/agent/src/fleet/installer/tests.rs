@@ -133,7 +133,10 @@ fn set_failing(evidence: &mut Evidence, is_failing: bool) {
 
 #[test]
 fn bundle_journal_and_report_keep_their_formats() {
-    let bytes = record::encode(&machine(0).report_body().report);
+    let mut report = machine(0).report_body().report;
+    // Stored reports of 0.8.0 and earlier have this flag.
+    report.knows_options = true;
+    let bytes = record::encode(&report);
     assert_eq!(
         String::from_utf8_lossy(&bytes),
         "\x04shop\x04/etc\x01\x04conf\x01\x1031e4b8d2c4e9c30a\x01\x03old\0\0\0\x01\0\x01\0\x01\0\0\0\x01"

@@ -39,9 +39,6 @@ struct SurveyResponse {
     health_problem: Option<String>,
     #[serde(default)]
     is_in_maintenance: bool,
-    /// Always `true`. Without it, 0.7.0 treats the responder as outdated.
-    #[serde(default)]
-    is_upgraded: bool,
     /// The number of bytes by which the node's store can grow.
     #[serde(default)]
     free_bytes: Option<u64>,
@@ -82,7 +79,6 @@ impl ReadinessSurvey {
             has_checks: service.checks.covers_all_instances,
             health_problem: service.health.err(),
             is_in_maintenance: instances.iter().any(|instance| instance.maintenance.is_some()),
-            is_upgraded: true,
             free_bytes: Some(free_bytes),
         };
         Some(json_write_with_ttl(survey.response_key(engine.id()), &response))

@@ -36,7 +36,7 @@ fn client_with_token(fixture: &Fixture, flags: &str) -> Client {
 fn report(client: &Client, key: &str, path: &str) -> Result<Value, ClientError> {
     let report = json!({
         "service": "shop", "path": path, "keys": [{ "key": key, "version": "old" }], "state": "current",
-        "has_fallback": true, "needs_ack": false, "knows_options": true,
+        "has_fallback": true, "needs_ack": false,
     });
     send(client, Method::PUT, "inventory", Some(&json!({ "report": report })))
 }

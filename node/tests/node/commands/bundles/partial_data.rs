@@ -2,8 +2,7 @@ use super::{APPLY, SERVICE, SYNC, machine, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{Process, free_ports, rumormill, until};
 
-const WARNING: &str = "a template names a set or a counter, which a leaf cannot receive, or a `sync` of 0.7.0 has rendered a \
-                       partial listing";
+const WARNING: &str = "a template names a set or a counter, which a leaf cannot receive";
 
 const ALLOWANCE: &str = "{# allow-partial-data -#}\n";
 

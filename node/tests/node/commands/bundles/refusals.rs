@@ -5,7 +5,7 @@ use hyper::Method;
 use rumormill_testkit::testing::free_ports;
 use serde_json::Value;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 
 /// A service that is down while the file `outage` exists, unless the bundle has the file `fix`.
 pub(super) const REPAIRABLE: &str = "services: [{name: shop, check: {command: [sh, -c, \
@@ -145,35 +145,6 @@ fn options_are_stored_and_named_if_they_differ() {
     assert!(apply("").contains("keeps --spread (3s, not 60003ms);"));
     apply("--force");
     assert!(apply("").contains("--max-failures (off, not 1), --force (on, not off);"));
-}
-
-#[test]
-fn new_option_asks_for_an_upgrade_of_an_old_node() {
-    let fixture = machine("old-node");
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("--insecure --url http://{}", listener.local_addr().expect("an address"));
-    std::thread::spawn(move || {
-        let body = r#"{"type":"/problems/invalid-body","title":"Invalid request body","status":422,"detail":"unknown field"}"#;
-        for mut stream in listener.incoming().flatten() {
-            let mut request = Vec::new();
-            let mut byte = [0];
-            let count = |request: &[u8], brace| request.iter().filter(|byte| **byte == brace).count();
-            let is_complete =
-                |request: &[u8]| request.ends_with(b"}") && count(request, b'{') == count(request, b'}');
-            while !is_complete(&request) && stream.read_exact(&mut byte).is_ok() {
-                request.extend(byte);
-            }
-            let head = "HTTP/1.1 422 Unprocessable Entity\r\ncontent-type: application/problem+json";
-            let _ =
-                write!(stream, "{head}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        }
-    });
-    for flags in ["--repair", "--no-canaries", "--try-keys", "--max-failures 1", "--private conf"] {
-        check_failure(&fixture, &format!("{flags} {url}"), 1, &["upgrade the node"]);
-    }
-    check_failure(&fixture, &url, 1, &["unknown field"]);
-    fixture.run("head -c 50000 /dev/urandom > src/large");
-    check_failure(&fixture, &url, 1, &["upgrade the node"]);
 }
 
 #[test]

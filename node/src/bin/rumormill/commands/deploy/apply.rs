@@ -239,9 +239,6 @@ async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Re
             "{error}. If no canary can be made ready, --no-canaries commits immediately, and each machine still \
              tests the bundle"
         ),
-        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" => {
-            anyhow!("this node does not support the bundle or its options ({error}); upgrade the node, or use another one")
-        }
         ClientError::Refused(problem) if problem.status != 504 => explain_deploy_error(error),
         _ if request.dry_run => explain_deploy_error(error),
         _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {argument}`", argument = operand(&key)),

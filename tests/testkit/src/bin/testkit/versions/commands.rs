@@ -51,7 +51,7 @@ const COMMANDS: &[&str] = &[
     "restore BACKUP",
     "del color",
     "del color",
-    "join OTHER",
+    "join OTHER --merge",
     "members",
     "keyring",
     "report",
@@ -91,6 +91,8 @@ const COMMANDS: &[&str] = &[
     "leaf ls",
     "held list",
     "held dismiss",
+    "service add cart --port 8080 --no-persist",
+    "deploy apply free DIRECTORY --service shop --create --max-failures none --yes",
 ];
 
 const FLEET_KEY: &str = "fleet.key";
@@ -164,7 +166,7 @@ fn run_all(directory: &str, client: &Binary, nodes: &Binary) -> anyhow::Result<C
             printed.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|_| Value::from("text")));
         results.push(CommandResult { command, code: output.status.code(), lines: lines.collect() });
         let members = match command {
-            "join OTHER" => 2,
+            "join OTHER --merge" => 2,
             "leave --url OTHER" => 1,
             _ => continue,
         };

@@ -18,7 +18,7 @@ pub(crate) fn versions_share_instances(released: &Binary, current: &Binary) -> a
     for number in 1..=SHOPS {
         let add = format!("service add shop --id shop:{number:02} --port {number} --label a[0]=b");
         new.run(&add)?;
-        old.run(&format!("{add} --persist"))?;
+        old.run(&add)?;
     }
     wait_for("the current node to list all instances", || Ok(services(current, &new)?.len() == 2 * SHOPS))?;
     let expected = services(current, &new)?;

@@ -40,7 +40,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("a restore into a mixed cluster", restore_reaches_a_mixed_cluster),
     ("current node with released data", updates::open_stored_data),
     ("rolling update with data directories", updates::with_data_directories),
-    ("rolling update from memory, with unchanged options", updates::with_unchanged_options),
+    ("rolling update with default directories", updates::with_default_directories),
     ("rolling update that stays in memory", updates::in_memory),
     ("rolling update without a cluster key", updates::without_a_key),
 ];

@@ -15,8 +15,6 @@ pub(crate) const COUNTER: &str = "visits";
 pub(crate) enum Security {
     /// The key file of the binary's commands.
     Key,
-    /// No key and no option, which is insecure in the released version.
-    Unconfigured,
     /// `--insecure`.
     Insecure,
 }
@@ -65,7 +63,6 @@ impl Node {
         command.args(["run", "--name", name, "--listen", listen]).args(flags);
         match security {
             Security::Key => _ = command.arg("--key-file").arg(key_file(binary)),
-            Security::Unconfigured => {}
             Security::Insecure => _ = command.arg("--insecure"),
         }
         let mut process = Process::spawn(&mut command, listen, &binary.home().join(format!("{name}.log")))?;

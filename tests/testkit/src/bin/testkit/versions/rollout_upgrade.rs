@@ -21,7 +21,7 @@ struct Machine {
 pub(crate) fn check_upgrade(released: &Binary, current: &Binary) -> Result<String> {
     let first_listen = loopback(consecutive_ports(1));
     let second_listen = loopback(consecutive_ports(1));
-    let mut first = Machine::start(released, "upgrade-a", &first_listen, &second_listen)?;
+    let mut first = Machine::start(released, "upgrade-a", &first_listen, &first_listen)?;
     let mut second = Machine::start(released, "upgrade-b", &second_listen, &first_listen)?;
     first.node.run("set pool stable")?;
 

@@ -30,7 +30,7 @@ pub(crate) fn with_data_directories(released: &Binary, current: &Binary) -> Resu
     Update { storage: Storage::Directories, ..Update::default() }.run(released, current)
 }
 
-pub(crate) fn with_unchanged_options(released: &Binary, current: &Binary) -> Result<String> {
+pub(crate) fn with_default_directories(released: &Binary, current: &Binary) -> Result<String> {
     Update::default().run(released, current)
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn without_a_key(released: &Binary, current: &Binary) -> Result<Strin
 struct Update {
     node_count: usize,
     storage: Storage,
-    /// If it is `false`, each node gets `--insecure` with the new binary, as the changelog says.
+    /// If it is `false`, each node gets `--insecure`.
     has_key: bool,
     /// Whether each restart follows as soon as the previous node is ready, without the checks that the manual asks for.
     is_hasty: bool,
@@ -59,18 +59,12 @@ struct Update {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Storage {
-    /// `--data-dir` with both versions.
+    /// `--data-dir`.
     Directories,
-    /// No option. A released node runs in memory, and a current one uses the state directory.
+    /// No option, which selects the state directory.
     Default,
-    /// No option for a released node, and `--in-memory` for a current one.
+    /// `--in-memory`.
     Memory,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Version {
-    Released,
-    Current,
 }
 
 impl Default for Update {
@@ -84,7 +78,7 @@ impl Update {
         let first_port = consecutive_ports(self.node_count.try_into()?);
         let mut nodes = Vec::new();
         for number in 0..self.node_count {
-            nodes.push(self.start_node(released, Version::Released, number, first_port)?);
+            nodes.push(self.start_node(released, number, first_port)?);
         }
         wait_for_cluster(&nodes)?;
         nodes.iter().try_for_each(|node| node.write("before", KEYS))?;
@@ -95,7 +89,7 @@ impl Update {
         writer.wait_for_writes(&nodes)?;
         for number in 0..self.node_count {
             nodes[number].stop()?;
-            nodes[number] = self.start_node(current, Version::Current, number, first_port)?;
+            nodes[number] = self.start_node(current, number, first_port)?;
             if !self.is_hasty {
                 let listen = nodes[number].process.listen();
                 wait_for("the restarted node to be complete", || {
@@ -113,7 +107,7 @@ impl Update {
         if self.storage != Storage::Memory {
             nodes.iter_mut().try_for_each(Node::stop)?;
             for number in 0..self.node_count {
-                let mut alone = self.start_node(current, Version::Current, number, first_port)?;
+                let mut alone = self.start_node(current, number, first_port)?;
                 written.wait_on(&alone).context("after a restart without peers")?;
                 alone.stop()?;
             }
@@ -122,7 +116,7 @@ impl Update {
         Ok(format!("{} nodes kept all keys, including {during} written during the update", self.node_count))
     }
 
-    fn start_node(&self, binary: &Binary, version: Version, number: usize, first_port: u16) -> Result<Node> {
+    fn start_node(&self, binary: &Binary, number: usize, first_port: u16) -> Result<Node> {
         let name = format!("node-{number}-of-{}", self.node_count);
         let listen = loopback(first_port + u16::try_from(number)?);
         let seed = format!("http://{}", loopback(first_port));
@@ -131,16 +125,12 @@ impl Update {
         if number > 0 {
             flags.extend(["--join", &seed]);
         }
-        match (self.storage, version) {
-            (Storage::Directories, _) => flags.extend(["--data-dir", &data]),
-            (Storage::Memory, Version::Current) => flags.push("--in-memory"),
-            _ => {}
+        match self.storage {
+            Storage::Directories => flags.extend(["--data-dir", &data]),
+            Storage::Default => {}
+            Storage::Memory => flags.push("--in-memory"),
         }
-        let security = match version {
-            _ if self.has_key => Security::Key,
-            Version::Released => Security::Unconfigured,
-            Version::Current => Security::Insecure,
-        };
+        let security = if self.has_key { Security::Key } else { Security::Insecure };
         Node::start_with(binary, &name, &listen, security, &flags)
     }
 }
