@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [native, heavy, optimized, browser, hundred, swarm, wasm, wasm-core]
+        group: [native, heavy, simulations, others, browser, hundred, swarm, wasm, wasm-core]
     steps:
       - uses: actions/checkout@v7
         with:

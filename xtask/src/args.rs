@@ -20,6 +20,12 @@ pub(crate) enum Command {
         #[arg(value_name = "GROUP", value_enum, default_values_t = Group::USUAL)]
         groups: Vec<Group>,
     },
+    /// Check formatting, and run Clippy and the quick tests for the packages that have changed
+    Check {
+        /// The commit with which the working tree is compared
+        #[arg(value_name = "COMMIT", default_value = "HEAD")]
+        since: String,
+    },
     /// Check formatting, lints, docs, dependencies and the no_std build, then run the tests
     Verify,
     /// Run every check that a release must pass
@@ -110,8 +116,10 @@ pub(crate) enum Group {
     Native,
     /// The second tier of the node and the agent: endurance, long timers and the limits of size
     Heavy,
-    /// The remaining tests of all other packages, including the swarms, with an optimised engine and simulator
-    Optimized,
+    /// The second tier of the engine, the disk and the simulator, including the swarms
+    Simulations,
+    /// The packages that `cargo test` omits: the dashboard's models, the manual's examples and the developer tools
+    Others,
     /// Tests of the binary that need nginx, OpenSSL, namespaces or root
     System,
     /// Tests of the Consul-compatible API with client libraries from PyPI and npm
@@ -130,8 +138,16 @@ pub(crate) enum Group {
 
 impl Group {
     /// The groups that run by default.
-    pub(crate) const USUAL: [Self; 7] =
-        [Self::Native, Self::Heavy, Self::Optimized, Self::System, Self::Clients, Self::Wasm, Self::Browser];
+    pub(crate) const USUAL: [Self; 8] = [
+        Self::Native,
+        Self::Heavy,
+        Self::Simulations,
+        Self::Others,
+        Self::System,
+        Self::Clients,
+        Self::Wasm,
+        Self::Browser,
+    ];
 }
 
 /// A group of checks of `released` that can run on its own.
@@ -167,6 +183,8 @@ mod tests {
         for (line, expected) in [
             ("released", Command::Released { parts: Part::ALL.to_vec() }),
             ("released api", Command::Released { parts: vec![Part::Api] }),
+            ("check", Command::Check { since: "HEAD".to_owned() }),
+            ("check main~2", Command::Check { since: "main~2".to_owned() }),
             ("build-demo", Command::BuildDemo),
             ("platforms", Command::Platforms),
             ("verify-release", Command::VerifyRelease),

@@ -21,12 +21,12 @@ const NODE_COUNT: &str = "15";
 /// The width of the progress bar if that of the terminal is unknown.
 const DEFAULT_COLUMNS: u16 = 80;
 
-/// Builds the binary as `cargo test` does, so that the tests reuse it.
+/// Builds the binary without optimisation.
 pub(crate) fn build(project: &Project) -> Result<()> {
     process::end_with_parent();
     // The cluster in the browser must run smoothly in the meantime.
     process::lower_priority(10);
-    let mut command = programs::binary_command(project);
+    let mut command = programs::unoptimized_binary_command(project);
     // A line for each package would scroll the link to the first page out of view. However, `--quiet` would also hide that cargo
     // waits for another build.
     if stderr().is_terminal() && !is_other_build_running(project) {

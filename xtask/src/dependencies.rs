@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 15] = [
+const ALLOWED: [(&str, &[&str]); 17] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
@@ -51,6 +51,10 @@ const ALLOWED: [(&str, &[&str]); 15] = [
     ),
     // Runs any version of the binary, so it must not depend on `node`.
     ("rumormill-testkit", &["rumormill-core", "rumormill-api"]),
+    // An application needs no other package.
+    ("rumormill-dependent", &["rumormill-node", "rumormill-core"]),
+    // Only selects features, and compiles none of these.
+    ("rumormill-features", &["rumormill-core", "rumormill-e2e", "rumormill-node", "rumormill-web"]),
     ("xtask", &[]),
     ("xtask-launcher", &["rumormill-page"]),
 ];

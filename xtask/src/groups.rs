@@ -35,13 +35,17 @@ const SECOND_TIER_THREADS: usize = 4;
 /// time out.
 const BROWSER_THREADS: usize = 2;
 
-/// The arguments that select the test programs of [`Group::Wasm`].
-const WASM_PROGRAMS: [&str; 4] = ["--package=rumormill-sim", "--lib", "--test", "sim"];
+/// The packages of [`Group::Simulations`]. Their tests do not depend on timing, so they can run at a low priority.
+const SIMULATED_PACKAGES: [&str; 4] =
+    ["rumormill-core", "rumormill-disk", "rumormill-rollout", "rumormill-sim"];
+
+/// The arguments that select the test programs of [`Group::Wasm`]. They run too briefly to gain from optimisation.
+const WASM_PROGRAMS: [&str; 5] = ["--profile=dev", "--package=rumormill-sim", "--lib", "--test", "sim"];
 
 /// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
 /// `usize` and less memory.
-const WASM_CORE: [&str; 6] =
-    ["--profile=optimized", "--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
+const WASM_CORE: [&str; 5] =
+    ["--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
 
 /// The default seeds of [`Group::Swarm`].
 const SWARM_SEEDS: &str = "0..5000";
@@ -86,25 +90,42 @@ pub(crate) fn run_with(
             process::lower_priority(5);
             tools.get_or_init(|| checks.run("tools and dashboard", prepare));
         });
-        scope.spawn(|| {
+
+        let mut simulations = Vec::new();
+        let mut heavy = Vec::new();
+        let mut has_binary = false;
+        if has(Group::Native) || has(Group::Heavy) || has(Group::Simulations) {
+            if let Some(built) = checks.run("test build", || programs::build_default(project)) {
+                (simulations, heavy) = built.into_iter().partition(is_simulated);
+                has_binary = true;
+            }
+        } else if needs_e2e {
+            has_binary = checks.run("binary", || programs::build_binary(project)).is_some();
+        }
+        if has(Group::Simulations) {
+            scope.spawn(move || {
+                process::lower_priority(19);
+                checks.run("simulations", || run_remaining_tests(checks, &simulations));
+            });
+        }
+
+        // Cargo runs one build at a time. A background build must therefore wait until the native tests have started, or
+        // it would delay them.
+        let (hold, released) = mpsc::channel::<()>();
+        let tools = &tools;
+        let e2e = &e2e;
+        scope.spawn(move || {
+            let _ = released.recv();
             process::lower_priority(5);
             if needs_e2e {
                 e2e.get_or_init(|| checks.run("end-to-end build", || programs::build_e2e(project)));
             }
             process::lower_priority(19);
-            if has(Group::Optimized)
-                && let Some(programs) = checks.run("optimized build", || programs::build_optimized(project))
+            if has(Group::Others)
+                && let Some(programs) = checks.run("other build", || programs::build_others(project))
             {
-                checks.run("optimized tests", || run_remaining_tests(checks, &programs));
+                checks.run("other tests", || run_remaining_tests(checks, &programs));
             }
-        });
-        // Cargo runs one build at a time for each profile. A background build must therefore wait until
-        // the native tests have started, or it would delay them.
-        let (hold, released) = mpsc::channel::<()>();
-        let tools = &tools;
-        scope.spawn(move || {
-            let _ = released.recv();
-            process::lower_priority(19);
             background();
             if has(Group::Swarm) {
                 checks.run("swarm tests", || {
@@ -127,17 +148,6 @@ pub(crate) fn run_with(
         });
 
         let mut hold = Some(hold);
-        let mut test_programs = Vec::new();
-        let mut has_binary = false;
-        if has(Group::Native) || has(Group::Heavy) {
-            if let Some(built) = checks.run("test build", || programs::build_unoptimized(project)) {
-                test_programs = built;
-                has_binary = true;
-                checks.run("demo shares the test build", || programs::check_shared_binary(project));
-            }
-        } else if needs_e2e {
-            has_binary = checks.run("binary", || programs::build_binary(project)).is_some();
-        }
         if has(Group::Native) {
             checks.run("cargo test", || {
                 run_tests(checks, programs::plain_command(project), configured_threads(), |_| hold = None)
@@ -148,7 +158,7 @@ pub(crate) fn run_with(
         }
         drop(hold);
         if has(Group::Heavy) {
-            checks.run("heavy tests", || run_remaining_tests(checks, &test_programs));
+            checks.run("heavy tests", || run_remaining_tests(checks, &heavy));
         }
         if needs_e2e
             && has_binary
@@ -180,14 +190,18 @@ pub(crate) fn run_with(
             }
         }
     });
-    if has(Group::Native) && has(Group::Heavy) && has(Group::Optimized) {
+    if has(Group::Native) && has(Group::Heavy) && has(Group::Simulations) {
         checks.run("no test omitted", || checks.require_second_tier());
     }
     checks.run("test times", || checks.save_test_times(&project.target().join("test-times.txt")));
 }
 
+fn is_simulated(program: &TestProgram) -> bool {
+    SIMULATED_PACKAGES.contains(&program.package.name.as_str())
+}
+
 /// Returns the number of threads of a plain `cargo test`. Cargo passes the setting of `.cargo/config.toml` to this program too.
-fn configured_threads() -> usize {
+pub(crate) fn configured_threads() -> usize {
     let configured = env::var("RUST_TEST_THREADS").ok().and_then(|text| text.parse().ok());
     configured.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from))
 }

@@ -7,6 +7,7 @@ mod bench;
 mod bundle;
 mod bundle_size;
 mod cache;
+mod changes;
 mod checks;
 mod cpu_time;
 #[cfg(test)]
@@ -71,6 +72,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::RenewPage => page::renew(&project()?),
         Command::Demo { arguments } => demo::run(&project()?, &arguments),
         Command::Test { groups } => groups::run(&project()?, &groups),
+        Command::Check { since } => verify::run_for_changes(&project()?, &since),
         Command::Verify => verify::run(&project()?),
         Command::VerifyRelease => verify_release::run(&project()?),
         Command::Fix => verify::fix(&project()?),

@@ -1,10 +1,9 @@
-//! The two builds of the tests: that of a plain `cargo test`, and one in which the engine and the simulator are optimised.
+//! The build of the tests, which all commands share.
 //!
-//! The selected packages determine the features of shared dependencies. All commands of one build therefore select the same
-//! packages, or they would recompile those dependencies.
+//! The selected packages determine the features of shared dependencies. Every selection therefore includes [`FEATURES`].
 
 use crate::{process, project::Project};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 use std::{
     env::consts::EXE_SUFFIX,
@@ -12,28 +11,31 @@ use std::{
     process::Command,
 };
 
+/// Selects the package of the end-to-end tests.
+pub(crate) const E2E: &str = "--package=rumormill-e2e";
+
 /// The arguments that select the test programs of `e2e`.
 pub(crate) const E2E_TARGETS: [&str; 5] =
     ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=screenshots"];
 
-/// The packages whose second tier reuses the build of `cargo test`, because another build would take longer than it saves.
-const UNOPTIMIZED_PACKAGES: [&str; 5] =
-    ["rumormill-agent", "rumormill-api", "rumormill-node", "rumormill-page", "rumormill-replica"];
+/// Selects the package that enables the features of the whole workspace. It is one of the default members.
+pub(crate) const FEATURES: &str = "--package=rumormill-features";
 
 /// A compiled test program. It is started directly, because cargo would wait for the build lock.
 pub(crate) struct TestProgram {
     path: PathBuf,
-    package: Package,
+    pub(crate) package: Package,
     name: String,
 }
 
-#[derive(Clone)]
-struct Package {
+/// A package of the workspace.
+#[derive(Clone, Debug)]
+pub(crate) struct Package {
     id: String,
-    name: String,
-    directory: PathBuf,
+    pub(crate) name: String,
+    pub(crate) directory: PathBuf,
     /// Whether a plain `cargo test` runs the package's first tier.
-    is_default_member: bool,
+    pub(crate) is_default_member: bool,
 }
 
 impl TestProgram {
@@ -61,74 +63,52 @@ pub(crate) struct E2ePrograms {
     pub(crate) browser: PathBuf,
 }
 
-/// Returns the README's test command. It must have no options or settings that a user's lacks.
+/// Returns the README's test command. It must have no options that a user's lacks.
 pub(crate) fn plain_command(project: &Project) -> Command {
     let mut command = project.cargo();
-    // `.ci/run` sets these for its other steps.
-    command.env_remove("CARGO_INCREMENTAL").env_remove("CI");
+    // `.ci/run` sets this for its other steps.
+    command.env_remove("CI");
     command.arg("test");
     command
 }
 
-/// Returns the command that tests all packages except the [`UNOPTIMIZED_PACKAGES`].
-fn optimized_command(project: &Project) -> Command {
-    let mut command = project.cargo();
-    command.args(["test", "--locked", "--profile=optimized", "--workspace"]);
-    for package in UNOPTIMIZED_PACKAGES {
-        command.args(["--exclude", package]);
-    }
-    command
+/// Builds everything for a plain `cargo test`, and returns its test programs.
+pub(crate) fn build_default(project: &Project) -> Result<Vec<TestProgram>> {
+    build_programs(project, &mut plain_command(project))
 }
 
-/// Builds everything for `cargo test`, and returns the test programs of the [`UNOPTIMIZED_PACKAGES`].
-pub(crate) fn build_unoptimized(project: &Project) -> Result<Vec<TestProgram>> {
-    let mut programs = build_programs(project, &mut plain_command(project))?;
-    programs.retain(|program| UNOPTIMIZED_PACKAGES.contains(&program.package.name.as_str()));
-    Ok(programs)
-}
-
-/// Builds and returns the test programs of all other packages, except the [`E2ePrograms`].
-pub(crate) fn build_optimized(project: &Project) -> Result<Vec<TestProgram>> {
-    // This omits the documentation tests and the examples without tests, which `cargo test` covers.
-    build_programs(project, optimized_command(project).arg("--tests"))
-}
-
-/// Returns the command that builds the same `rumormill` binary as `cargo test`, by selecting a small test that needs it.
-pub(crate) fn binary_command(project: &Project) -> Command {
+/// Builds and returns the test programs of the packages that a plain `cargo test` omits, except the [`E2ePrograms`].
+pub(crate) fn build_others(project: &Project) -> Result<Vec<TestProgram>> {
     let mut command = plain_command(project);
-    command.args(["--no-run", "--test=hundred"]);
+    command.args(["--locked", "--tests", FEATURES]);
+    for package in packages(project)?.iter().filter(|package| !package.is_default_member) {
+        command.args(["--package", &package.name]);
+    }
+    build_programs(project, &mut command)
+}
+
+/// Builds the same binary as `cargo test` at [`binary_path`], by selecting a small test that needs it.
+pub(crate) fn build_binary(project: &Project) -> Result<()> {
+    process::run(plain_command(project).args(["--no-run", "--test=hundred"]))
+}
+
+/// Returns the command that builds a binary at [`binary_path`] in the shortest time, which is without optimisation.
+pub(crate) fn unoptimized_binary_command(project: &Project) -> Command {
+    let mut command = project.cargo();
+    command.args(["build", "--bin=rumormill"]);
     command
 }
 
-/// Builds the binary at [`binary_path`].
-pub(crate) fn build_binary(project: &Project) -> Result<()> {
-    process::run(&mut binary_command(project))
-}
-
-/// Returns the path of the unoptimised `rumormill` binary.
+/// Returns the path of the `rumormill` binary that was built last, other than in a release profile.
 pub(crate) fn binary_path(project: &Project) -> PathBuf {
     project.target().join("debug").join(format!("rumormill{EXE_SUFFIX}"))
 }
 
-/// Fails if the demo needs anything that [`build_unoptimized`] has not built. `cargo test` then cannot reuse the demo's build.
-pub(crate) fn check_shared_binary(project: &Project) -> Result<()> {
-    let mut compiled = Vec::new();
-    for message in build_messages(&mut binary_command(project))? {
-        if message["fresh"] == false {
-            compiled.push(message["target"]["name"].to_string());
-        }
-    }
-    ensure!(
-        compiled.is_empty(),
-        "the demo and `cargo test` compile these separately: {}",
-        compiled.join(", ")
-    );
-    Ok(())
-}
-
 /// Builds the end-to-end tests, which also need [`build_binary`].
 pub(crate) fn build_e2e(project: &Project) -> Result<E2ePrograms> {
-    let programs = build_programs(project, optimized_command(project).args(E2E_TARGETS))?;
+    let mut command = plain_command(project);
+    command.args(["--locked", E2E, FEATURES]).args(E2E_TARGETS);
+    let programs = build_programs(project, &mut command)?;
     let path_of = |name: &str| {
         let program = programs.iter().find(|program| program.name == name);
         let program = program.with_context(|| format!("cargo did not build the test program {name}"))?;
@@ -143,8 +123,13 @@ pub(crate) fn build_e2e(project: &Project) -> Result<E2ePrograms> {
     })
 }
 
+/// Returns the packages of the workspace.
+pub(crate) fn packages(project: &Project) -> Result<Vec<Package>> {
+    parse_packages(&project.metadata()?).context("cargo metadata has an unexpected format")
+}
+
 fn build_programs(project: &Project, cargo_test: &mut Command) -> Result<Vec<TestProgram>> {
-    let packages = parse_packages(&project.metadata()?).context("cargo metadata has an unexpected format")?;
+    let packages = packages(project)?;
     let mut programs = Vec::new();
     for message in build_messages(cargo_test.arg("--no-run"))? {
         if message["profile"]["test"] == true {
@@ -191,6 +176,27 @@ fn parse_artifact(message: &Value, packages: &[Package]) -> Option<TestProgram> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
+
+    /// Returns each package that a selection compiles for its tests, with its features.
+    fn resolved_features(selection: &str) -> BTreeSet<String> {
+        let mut command = Project::find().unwrap().cargo();
+        command.args(["tree", "--locked", "--prefix=none", "--format={p} {f}", selection]);
+        let output = String::from_utf8(process::run_and_capture(&mut command).unwrap()).unwrap();
+        output.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect()
+    }
+
+    #[test]
+    fn features_package_enables_the_features_of_the_whole_workspace() {
+        let workspace = resolved_features("--workspace");
+        let selected = resolved_features(FEATURES);
+        let lacking: Vec<_> = selected.difference(&workspace).collect();
+        assert!(
+            lacking.is_empty(),
+            "these would be compiled twice; in tests/features/Cargo.toml, enable the features that \
+             `cargo tree --workspace --format '{{p}} {{f}}'` shows: {lacking:#?}"
+        );
+    }
 
     /// Documentation tests run only in a plain `cargo test`.
     #[test]

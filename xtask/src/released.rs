@@ -80,10 +80,10 @@ pub(crate) fn run(project: &Project, parts: &[Part]) -> Result<()> {
     checks.finish()
 }
 
-/// Runs the tests that read `tests/released/`, in the builds that `verify` uses. Their names contain `released`.
+/// Runs the tests that read `tests/released/`, in the build that `verify` uses. Their names contain `released`.
 fn check_fixtures(project: &Project, checks: &Checks) -> Result<()> {
-    let mut programs = programs::build_unoptimized(project)?;
-    programs.extend(programs::build_optimized(project)?);
+    let mut programs = programs::build_default(project)?;
+    programs.extend(programs::build_others(project)?);
     let mut commands = Vec::new();
     for program in programs {
         let mut command = program.command();

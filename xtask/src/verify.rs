@@ -1,10 +1,11 @@
-//! `cargo xtask verify`, which runs every check that a change must pass, and `cargo xtask fix`.
+//! `cargo xtask verify`, which runs every check that a change must pass; `check`, which runs the quick ones; and `fix`.
 //!
 //! `verify` does not modify the working tree. It runs a plain `cargo test`, the second tier of tests, and the end-to-end
 //! tests, which reuse the binary of `cargo test`. Checks that need a release build or run for a long time have their own commands.
 
 use crate::{
     args::Group,
+    changes,
     checks::{Checks, FORMAT, LINTS},
     dependencies, embedded, groups, process, programs,
     project::Project,
@@ -14,12 +15,14 @@ use crate::{
 use anyhow::{Context, Result, ensure};
 use std::process::Command;
 
+const WORKSPACE: &str = "--workspace";
+
 /// Runs every check and prints its duration. Fails if any check failed.
 pub(crate) fn run(project: &Project) -> Result<()> {
     let before = git_status(project)?;
     let checks = Checks::default();
     // The fast checks run first, so that formatting errors are reported immediately.
-    checks.run(FORMAT, || process::run(project.cargo().args(["fmt", "--all", "--check"])));
+    checks.run(FORMAT, || check_format(project));
     checks.run("dependencies", || dependencies::check(&project.metadata()?));
     checks.run("lock files", || check_lock_files(project));
     checks.run("cargo-deny", || check_third_party_crates(project));
@@ -27,7 +30,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     checks.run("packages", || check_packages(project));
     targets::ensure(&Need::ALL)?;
     groups::run_with(project, &Group::USUAL, &checks, || {
-        checks.run(LINTS, || check_lints(project));
+        checks.run(LINTS, || check_lints(project, &[WORKSPACE]));
         checks.run("docs", || check_docs(project));
         checks.run("builds without std", || check_no_std(project));
         checks.run("embedded library", || embedded::check(project));
@@ -39,9 +42,25 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     checks.finish()
 }
 
+/// Checks the formatting, and runs Clippy and the first tier of tests for the packages that differ from the commit `since`.
+pub(crate) fn run_for_changes(project: &Project, since: &str) -> Result<()> {
+    let packages = changes::affected_packages(project, since)?;
+    eprintln!("checking {}", packages.join(", "));
+    let options: Vec<String> = packages.iter().map(|name| format!("--package={name}")).collect();
+    let selection: Vec<&str> = options.iter().map(String::as_str).chain([programs::FEATURES]).collect();
+
+    let checks = Checks::default();
+    checks.run(FORMAT, || check_format(project));
+    checks.run(LINTS, || check_lints(project, &selection));
+    let mut command = programs::plain_command(project);
+    command.args(["--locked", "--no-fail-fast"]).args(&selection);
+    checks.run("cargo test", || groups::run_tests(&checks, command, groups::configured_threads(), |_| ()));
+    checks.finish()
+}
+
 /// Formats the code and applies Clippy's suggestions.
 pub(crate) fn fix(project: &Project) -> Result<()> {
-    clippy(project, &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
+    clippy(project, &[WORKSPACE], &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
     process::run(project.cargo().args(["fmt", "--all"]))
 }
 
@@ -76,16 +95,24 @@ fn check_no_std(project: &Project) -> Result<()> {
     process::run(&mut command)
 }
 
-fn check_lints(project: &Project) -> Result<()> {
-    clippy(project, &["--quiet", "--locked"], &["--deny", "warnings"])
+fn check_format(project: &Project) -> Result<()> {
+    process::run(project.cargo().args(["fmt", "--all", "--check"]))
 }
 
-/// Runs Clippy on all code. That includes the dashboard, whose tests are compiled for the host.
-fn clippy(project: &Project, options: &[&str], lints: &[&str]) -> Result<()> {
+fn check_lints(project: &Project, selection: &[&str]) -> Result<()> {
+    clippy(project, selection, &["--quiet", "--locked"], &["--deny", "warnings"])
+}
+
+/// Runs Clippy on all code of the selected packages. The dashboard and its tests are compiled for the host.
+fn clippy(project: &Project, selection: &[&str], options: &[&str], lints: &[&str]) -> Result<()> {
+    let mut target_lists = vec![&["--all-targets"][..]];
     // `--all-targets` omits the tests of `e2e`, because their manifest sets `test = false`.
-    for targets in [&["--all-targets"][..], &programs::E2E_TARGETS[..]] {
+    if selection.contains(&WORKSPACE) || selection.contains(&programs::E2E) {
+        target_lists.push(&programs::E2E_TARGETS);
+    }
+    for targets in target_lists {
         let mut command = project.cargo();
-        command.args(["clippy", "--workspace"]).args(options).args(targets).arg("--").args(lints);
+        command.arg("clippy").args(selection).args(options).args(targets).arg("--").args(lints);
         process::run(&mut command)?;
     }
     Ok(())

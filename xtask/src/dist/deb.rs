@@ -29,7 +29,7 @@ impl Packager {
     /// build of the binary.
     pub(super) fn new(project: &Project) -> Result<Self> {
         let cargo_deb = tools::cargo_deb(project)?;
-        programs::build_binary(project)?;
+        process::run(&mut programs::unoptimized_binary_command(project))?;
         let rumormill = |arguments: &[&str]| {
             let output = process::stdout_of(programs::binary_path(project), arguments);
             output.map(|text| text + "\n").with_context(|| format!("failed to run rumormill {arguments:?}"))

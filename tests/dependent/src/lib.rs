@@ -1,0 +1,13 @@
+//! The examples of the node's library, which `build.rs` copies from the manual and from the documentation comments.
+//!
+//! Inside `rumormill-node`, an example could use the node's own dependencies. Here it has only those of an application.
+
+#![allow(
+    unused,
+    unreachable_pub,
+    unused_qualifications,
+    clippy::all,
+    reason = "examples are written to be read"
+)]
+
+include!(concat!(env!("OUT_DIR"), "/examples.rs"));
