@@ -462,8 +462,8 @@ pub struct EngineConfig {
     pub first_round: FirstRound,
     /// Whether a node that starts without data waits for its cluster. By default it does not.
     pub seed_policy: SeedPolicy,
-    /// Whether writes were lost from the state with which the engine starts, as after damage to a file. Without a peer, the node then
-    /// becomes [incomplete](crate::engine::SyncState::Incomplete) instead of synced.
+    /// Whether writes were lost from the state with which the engine starts, as after damage to a file. The node is then
+    /// [incomplete](crate::engine::SyncState::Incomplete) until it has compared with a synced peer that has data.
     pub has_lost_writes: bool,
     /// The time without progress after which a syncing node becomes ready but
     /// [incomplete](crate::engine::SyncState::Incomplete). Defaults to 120 s.

@@ -8,6 +8,10 @@
 //! 3. Its store has no deficit. The first batch from each source sets a target: the source's causal context,
 //!    plus the source's own deficit. Matching a partial peer therefore never satisfies the target.
 //! 4. It has the service instances of the active members that its peers knew at the handshake.
+//! 5. If it has lost writes, it has compared with a synced peer that has data.
+//!
+//! A node without data of its own takes over a peer's wait (2) and a peer's loss (5), because it has only that peer's data. A node
+//! that has kept its data takes over neither: it may be the node that the peer needs.
 //!
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
@@ -139,7 +143,10 @@ pub(crate) struct FirstSync {
     deadline: Option<Instant>,
     timeout: Duration,
     seed_policy: SeedPolicy,
-    has_lost_writes: bool,
+    /// Whether an unknown set of writes is missing.
+    pub(crate) has_lost_writes: bool,
+    /// Whether the node has started with data, and has no seed from which it expects its cluster's.
+    is_origin_of_its_data: bool,
     /// Whether the node has been synced with a peer, in this generation or an earlier one, or has accepted a loss.
     pub(crate) has_synchronised: bool,
     /// Set once a seed has reported that it does not wait for a seed of its own.
@@ -173,6 +180,7 @@ impl FirstSync {
             timeout: config.sync_timeout,
             seed_policy: config.seed_policy,
             has_lost_writes: config.has_lost_writes,
+            is_origin_of_its_data: has_data,
             has_synchronised: has_data,
             has_unblocked_seed: false,
             own_write_count: 0,
@@ -225,6 +233,16 @@ impl FirstSync {
         self.knows_synced_peer && !self.has_synced_source
     }
 
+    /// Returns `true` if the node is synced, and nothing has been found to be missing since.
+    pub(crate) fn is_complete(&self, has_deficit: bool) -> bool {
+        self.status.state == SyncState::Synced && !has_deficit && !self.has_lost_writes
+    }
+
+    /// Returns `true` if the node has no data of its cluster except what its peers have supplied since it started.
+    fn depends_on_peers(&self) -> bool {
+        !self.status.is_ready && !self.has_synchronised && !self.is_origin_of_its_data
+    }
+
     /// Returns `true` if the seed policy can still keep the node waiting.
     pub(crate) fn may_await_seed(&self) -> bool {
         self.seed_policy != SeedPolicy::Optional && !self.has_synchronised && !self.status.is_ready
@@ -247,13 +265,31 @@ impl FirstSync {
     /// Returns the flag that this node sends with its anti-entropy messages. `awaits_response` is set while the node waits for
     /// a seed that has not responded.
     pub(crate) fn flag_to_send(&self, has_deficit: bool, awaits_response: bool) -> SyncFlag {
-        match self.status.state {
-            SyncState::Synced if !has_deficit => SyncFlag::SYNCED,
-            _ if awaits_response && !has_deficit => SyncFlag::AWAITING_SEED,
-            _ if self.awaits_synced_peer() => SyncFlag::WAITING,
-            _ if has_deficit => SyncFlag::PARTIAL,
-            _ => SyncFlag::STARTING,
+        if self.is_complete(has_deficit) {
+            SyncFlag::SYNCED
+        } else if awaits_response && !has_deficit {
+            SyncFlag::AWAITING_SEED
+        } else if self.has_lost_writes && !has_deficit {
+            SyncFlag::LOST
+        } else if self.awaits_synced_peer() {
+            SyncFlag::WAITING
+        } else if has_deficit {
+            SyncFlag::PARTIAL
+        } else {
+            SyncFlag::STARTING
         }
+    }
+
+    /// Returns the flag by which to judge the sender of a summary. That sender may not have learned of this node's loss yet.
+    pub(crate) fn flag_of_summary(&self, flag: SyncFlag) -> SyncFlag {
+        if self.has_lost_writes && flag == SyncFlag::SYNCED { SyncFlag::STARTING } else { flag }
+    }
+
+    /// Handles the report that a peer has lost writes. The store has seen `writes` writes.
+    pub(crate) fn on_loss_of_peer(&mut self, writes: u64) {
+        // An empty node that has started alone is ready, but knows no more than one that is still starting.
+        let is_new = writes == 0 && !self.has_synchronised;
+        self.has_lost_writes |= is_new || self.depends_on_peers();
     }
 
     /// Records a handshake or an anti-entropy message.
@@ -283,15 +319,17 @@ impl FirstSync {
 
     fn on_compared(&mut self, peer: SyncPeer<'_>, writes: u64) {
         self.has_synced_source |= peer.first_sync_flag == SyncFlag::SYNCED;
-        // If this node has been synced, it may itself be the node for which the peer waits.
-        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::WAITING && !self.status.is_ready;
+        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::WAITING && self.depends_on_peers();
+        if peer.first_sync_flag == SyncFlag::SYNCED && writes > 0 {
+            self.has_lost_writes = false;
+        }
         self.best_compared_peer = self.best_compared_peer.max(if peer.is_leaving {
             ComparedPeerKind::Leaving
         } else {
             ComparedPeerKind::Staying
         });
         self.had_data_after_comparison |= writes > 0;
-        self.has_synchronised |= self.status.state == SyncState::Synced;
+        self.has_synchronised |= self.status.state == SyncState::Synced && !self.has_lost_writes;
     }
 
     /// Returns `true` if the first sync must also obtain the writes that this peer has when its
@@ -335,6 +373,7 @@ impl FirstSync {
             self.has_synced_source = true;
             self.had_data_after_comparison = true;
         }
+        self.has_lost_writes = false;
         self.has_synchronised = true;
         self.status.state = SyncState::Synced;
         self.status.is_ready = true;
@@ -344,6 +383,7 @@ impl FirstSync {
 
     /// Updates the state, and returns it if it has changed.
     pub(crate) fn update(&mut self, facts: SyncConditions, now: Instant) -> Option<SyncState> {
+        self.is_origin_of_its_data &= facts.seeds == SeedResponses::NoSeeds;
         if facts.may_miss_synced_peer {
             self.synced_peer_possible_at = now;
         } else if now >= self.synced_peer_possible_at + self.timeout {
@@ -381,7 +421,7 @@ impl FirstSync {
     /// Returns the state at `now`, and the time at which it expires.
     fn state_and_deadline(&self, facts: SyncConditions, now: Instant) -> (SyncState, Option<Instant>) {
         use SyncState::{Incomplete, Starting, Synced, Syncing};
-        if self.status.state == Synced && !facts.has_deficit {
+        if self.is_complete(facts.has_deficit) {
             return (Synced, None);
         }
         if self.awaits_seed(facts.seeds) {
@@ -394,6 +434,11 @@ impl FirstSync {
                 let wait =
                     if facts.is_joining || !facts.is_alone { FIRST_CONTACT_TIMEOUT } else { ALONE_MIN };
                 (Starting, self.started_at + wait, if lacks_writes { Incomplete } else { Synced })
+            }
+            // No peer is known that could end the loss. A starting one may still become synced.
+            Some(_) if self.has_lost_writes && !facts.has_deficit && !self.awaits_synced_peer() => {
+                let wait = if self.status.is_ready { Duration::ZERO } else { FIRST_CONTACT_TIMEOUT };
+                (Syncing, self.started_at + wait, Incomplete)
             }
             Some(at)
                 if facts.has_deficit

@@ -279,6 +279,8 @@ impl SyncFlag {
     pub(crate) const PARTIAL: Self = Self(3);
     /// The sender has never synchronised, and one of its seeds has not responded. In a [`Hello`], this becomes `STARTING`.
     pub(crate) const AWAITING_SEED: Self = Self(5);
+    /// The sender has lost an unknown set of writes, or has its data from a node that has. In a [`Hello`], this becomes `WAITING`.
+    pub(crate) const LOST: Self = Self(6);
 
     /// Position of the flag in the features of a [`Hello`], where it takes bits 3 and 4.
     const SHIFT: u32 = 3;

@@ -303,6 +303,89 @@ fn wait_for_a_seed_survives_own_writes_and_restarts_until_the_loss_is_accepted()
     assert_eq!(state(&restart_alone(net, "b"), "b"), SyncState::Synced);
 }
 
+/// Restarts a node from its saved records, of which the disk has lost some if `has_lost_writes` is set.
+fn restart_with(net: &mut Net, name: &str, seeds: &[&str], has_lost_writes: bool) {
+    net.command(name, |engine, _| engine.update_sync_record());
+    let mut config = config_with(SeedPolicy::OtherSeeds, name, seeds);
+    config.generation = Generation(2);
+    config.has_lost_writes = has_lost_writes;
+    let writer = Writer { node: config.id.clone(), generation: config.generation };
+    let store = Store::decode(&net.engine(name).state().encode(), writer, small_batches());
+    net.kill(name);
+    net.add(config, store.expect("the records are valid"));
+    net.command(name, |engine, _| engine.resume_from_sync_record());
+}
+
+#[test]
+fn new_nodes_inherit_a_loss_of_writes_until_it_is_accepted() {
+    for keys in [0, 5] {
+        let mut net = filled(&["a"], paced(), keys);
+        restart_with(&mut net, "a", &[], true);
+        net.run(Duration::from_secs(2));
+        start_with_other_seeds(&mut net, "b", &["a"]);
+        write(&mut net, "b", "early");
+        start_with_other_seeds(&mut net, "c", &["b"]);
+        for _ in 0..3 {
+            net.run(STALL_TIMEOUT);
+            for name in ["a", "b", "c"] {
+                assert_eq!(state(&net, name), SyncState::Incomplete, "{name} with {keys} keys");
+            }
+        }
+        assert!(net.command("a", |engine, now| engine.accept_data_loss(now)));
+        run_until_synced(&mut net, "b");
+        run_until_synced(&mut net, "c");
+    }
+}
+
+#[test]
+fn empty_node_that_has_started_alone_does_not_end_a_loss_of_writes() {
+    for (keys, joining, joined) in [(0, "a", "b"), (0, "b", "a"), (5, "a", "b"), (5, "b", "a")] {
+        let mut net = filled(&["a"], paced(), keys);
+        restart_with(&mut net, "a", &[], true);
+        start_with_other_seeds(&mut net, "b", &[]);
+        run_until_synced(&mut net, "b");
+        net.command(joining, |engine, now| engine.join(crate::net::address(joined), now));
+        net.run(STALL_TIMEOUT * 3);
+        for name in ["a", "b"] {
+            assert_eq!(
+                state(&net, name),
+                SyncState::Incomplete,
+                "{name} with {keys} keys, joined by {joining}"
+            );
+        }
+    }
+}
+
+#[test]
+fn peer_that_has_kept_its_data_ends_a_loss_of_writes() {
+    for does_peer_restart in [false, true] {
+        let mut net = filled(&["a", "b"], paced(), 5);
+        net.run(Duration::from_secs(11));
+        restart_with(&mut net, "a", &["b"], true);
+        if does_peer_restart {
+            restart_with(&mut net, "b", &["a"], false);
+        }
+        net.run(Duration::from_secs(5));
+        assert_eq!(state(&net, "a"), SyncState::Synced);
+        assert_eq!(state(&net, "b"), SyncState::Synced);
+    }
+}
+
+#[test]
+fn source_that_restarts_with_its_data_does_not_wait_for_itself() {
+    let mut net = filled(&["a"], paced(), 5);
+    run_until_synced(&mut net, "a");
+    net.latency = Duration::from_millis(150);
+    start_with_other_seeds(&mut net, "b", &["a"]);
+    net.run_until("b has greeted a", |net| state(net, "b") == SyncState::Syncing);
+    assert!(net.engine("b").state().is_empty());
+    restart_with(&mut net, "a", &[], false);
+    net.run(Duration::from_secs(11));
+    assert_eq!(state(&net, "a"), SyncState::Synced);
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+    assert_eq!(net.engine("b").state().len(), 5);
+}
+
 #[test]
 fn empty_node_starts_without_its_seed_only_if_it_has_synchronised() {
     let mut joined = Net::joined(&["a"], paced());

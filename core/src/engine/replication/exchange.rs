@@ -47,7 +47,7 @@ impl<S: State> Engine<S> {
             return self.on_state_hash_mismatch(from, hash, mode, now);
         }
         if self.role_of(from).is_replica() {
-            self.on_equal_state(from, flag);
+            self.on_equal_state(from, self.first_sync.flag_of_summary(flag));
             self.on_handoff_complete(from, now);
             self.acks.on_equal_state(from, now);
         }

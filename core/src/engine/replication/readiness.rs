@@ -31,6 +31,12 @@ impl<S: State> Engine<S> {
         self.first_sync.awaits_seed(self.seed_responses())
     }
 
+    /// Returns `true` while an unknown set of writes is missing, which this node or the source of its data has lost.
+    #[doc(hidden)]
+    pub fn has_lost_writes(&self) -> bool {
+        self.first_sync.has_lost_writes
+    }
+
     /// Returns the seeds that have not responded, while the node [waits](Self::awaits_seed).
     pub fn awaited_seeds(&self) -> Vec<Address> {
         if self.awaits_seed() { self.unresponsive_seeds().cloned().collect() } else { Vec::new() }
@@ -99,7 +105,7 @@ impl<S: State> Engine<S> {
     }
 
     pub(in crate::engine) fn update_first_sync_state(&mut self) {
-        if self.sync_status().state == SyncState::Synced && !self.has_deficit() {
+        if self.first_sync.is_complete(self.has_deficit()) {
             return;
         }
         if let Some(state) = self.first_sync.update(self.sync_conditions(), self.now) {
@@ -176,6 +182,9 @@ impl<S: State> Engine<S> {
 
     /// Records the flag of an anti-entropy message, which unlike a handshake shows whether its sender waits for a seed.
     pub(in crate::engine) fn on_first_sync_flag(&mut self, from: &NodeId, flag: SyncFlag) {
+        if flag == SyncFlag::LOST {
+            self.first_sync.on_loss_of_peer(self.state.version().writes);
+        }
         if !self.first_sync.may_await_seed() || flag == SyncFlag::AWAITING_SEED {
             return;
         }
