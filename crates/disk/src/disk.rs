@@ -1,8 +1,9 @@
 //! Opens a node's data and commits changes to it. A damaged file is quarantined. Changes that could not be
-//! written are kept and retried with the next commit.
+//! written are kept and retried with the next commit. A file whose sync has failed is replaced.
 
 use crate::error::{CommitError, OpenError, QuarantinedFile};
 use crate::file::{Failure, File, LogReference, Metadata, Owner, RecordRef, Records};
+use crate::fuse::{Fuse, Fused};
 use crate::log::{Log, LogId, Replay, replay};
 use crate::{FileKind, Medium};
 use redb::StorageBackend;
@@ -59,7 +60,11 @@ pub struct Disk<M: Medium> {
     /// declared before `medium`, so that the file is closed before the directory lock is released.
     file: Option<File>,
     /// The log that continues the state file. While it is `None`, a commit must be a checkpoint.
-    log: Option<Log<M::File>>,
+    log: Option<Log<Fused<M::File>>>,
+    state_fuse: Fuse,
+    log_fuse: Fuse,
+    /// `true` from [`CommitError::Unsynced`] until a new state file is in place. `pending` is then the whole store.
+    needs_new_file: bool,
     /// The ID of the latest log.
     log_id: LogId,
     /// The ID of the latest commits that were appended to a log.
@@ -87,9 +92,14 @@ impl<M: Medium> Disk<M> {
     /// generation), which must never have been used for a write before.
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
+        medium.drop_cache(FileKind::State)?;
+        medium.drop_cache(FileKind::Log)?;
         let mut disk = Self {
             file: None,
             log: None,
+            state_fuse: Fuse::default(),
+            log_fuse: Fuse::default(),
+            needs_new_file: false,
             log_id: LogId::default(),
             appended_log_id: LogId::default(),
             generation: writer.generation.0,
@@ -138,43 +148,79 @@ impl<M: Medium> Disk<M> {
 
     /// Commits `changes`, together with the changes of earlier commits that failed. On success the data is
     /// durable. This call blocks, possibly for a long time.
+    ///
+    /// Call it now and then even without changes, so that it notices a removed file.
     pub fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         self.pending.extend(changes.into_iter().map(|Saved { key, value }| (key, value)));
-        if self.pending.is_empty() && self.contacts == contacts {
-            return Ok(());
+        self.medium.check_for_foreign_files().map_err(|error| CommitError::Refused(error.to_string()))?;
+        if (self.has_commit || self.file.is_some()) && !self.medium.is_in_place(FileKind::State) {
+            return Err(self.on_damage("the file was removed or emptied".to_owned()));
         }
-        if self.contacts == contacts && self.append() {
-            self.logged.extend(mem::take(&mut self.pending));
-            return Ok(());
+        // The whole store has at least one record.
+        if self.needs_new_file && self.pending.is_empty() {
+            return Err(CommitError::Unsynced);
+        }
+        self.drop_unusable_log();
+        if self.contacts == contacts && !self.needs_repair() {
+            if self.pending.is_empty() {
+                return Ok(());
+            }
+            if self.append() {
+                self.logged.extend(mem::take(&mut self.pending));
+                return Ok(());
+            }
         }
         let mut result = self.write(contacts);
-        if matches!(result, Err(Failure::Refused(_))) && self.make_room() {
+        if matches!(result, Err(Failure::Refused(_))) && !self.state_fuse.is_blown() && self.make_room() {
             result = self.write(contacts);
         }
         self.is_failing = matches!(result, Err(Failure::Refused(_)));
-        let why = match result {
+        match result {
             Ok(()) => {
                 self.has_commit = true;
                 self.pending.clear();
                 self.contacts = contacts.to_vec();
-                return Ok(());
+                Ok(())
             }
-            Err(Failure::Damaged(why)) => why,
+            Err(_) if self.state_fuse.is_blown() && !self.needs_new_file => {
+                self.file = None;
+                self.needs_new_file = true;
+                self.pending.clear();
+                self.logged.clear();
+                Err(CommitError::Unsynced)
+            }
+            Err(Failure::Damaged(why)) if !self.needs_new_file => Err(self.on_damage(why)),
             Err(failure) => {
                 self.file = None;
-                return Err(CommitError::Refused(OpenError::from(failure).to_string()));
+                Err(CommitError::Refused(OpenError::from(failure).to_string()))
             }
-        };
-        // If the damaged file cannot be renamed, return an I/O error. The next commit detects the damage
-        // again and retries.
-        let set_aside = self.set_aside(why).map_err(|error| CommitError::Refused(error.to_string()))?;
-        self.pending.clear();
-        Err(CommitError::Lost(set_aside))
+        }
     }
 
     /// Makes the next commit a checkpoint, after which the log contains no earlier value.
     pub fn request_checkpoint(&mut self) {
         self.log = None;
+    }
+
+    /// Returns `true` if the files need a checkpoint although nothing may have changed.
+    fn needs_repair(&self) -> bool {
+        let refers_to_log = |file: &File| !matches!(file.log(), Ok(None));
+        let lacks_log = self.log.is_none()
+            && !self.medium.is_in_place(FileKind::Log)
+            && self.file.as_ref().is_some_and(refers_to_log);
+        lacks_log || self.is_failing || self.state_fuse.is_blown()
+    }
+
+    /// Quarantines the state file of a running node, and returns the error for its commit.
+    fn on_damage(&mut self, why: String) -> CommitError {
+        match self.set_aside(why) {
+            Ok(quarantined) => {
+                self.pending.clear();
+                CommitError::Lost(quarantined)
+            }
+            // The next commit detects the damage again.
+            Err(error) => CommitError::Refused(error.to_string()),
+        }
     }
 
     /// Returns the saved store, and a description of the damage to the log.
@@ -207,7 +253,7 @@ impl<M: Medium> Disk<M> {
     fn open_file(&self) -> Result<File, Failure> {
         let backend = self.medium.open(FileKind::State)?;
         let is_new = backend.len().is_ok_and(|len| len == 0);
-        let file = File::open(backend).inspect_err(|failure| {
+        let file = File::open(self.state_fuse.protect(backend)).inspect_err(|failure| {
             // An I/O error interrupted the creation of a new file. Truncate the file, or the next attempt
             // would report its partial contents as damage.
             if is_new && matches!(failure, Failure::Refused(_)) {
@@ -223,11 +269,7 @@ impl<M: Medium> Disk<M> {
 
     /// Appends the pending records to the log. Returns `false` if they need a checkpoint.
     fn append(&mut self) -> bool {
-        self.drop_unusable_log();
         let Some(log) = &mut self.log else { return false };
-        if !self.medium.is_in_place(FileKind::State) {
-            return false;
-        }
         let is_appended = log.append(&self.pending, self.log_id);
         // A failed write may have reached the file.
         if !matches!(is_appended, Ok(false)) {
@@ -242,8 +284,11 @@ impl<M: Medium> Disk<M> {
 
     /// Commits the pending records with a checkpoint, and starts a new log.
     fn write(&mut self, contacts: &[Address]) -> Result<(), Failure> {
-        // Without room for a log, every commit is a checkpoint.
-        let Some(mut log) = self.take_log() else { return self.checkpoint(contacts, None) };
+        // Without a usable log, every commit is a checkpoint.
+        let Some(mut log) = self.take_log() else {
+            self.checkpoint(contacts, None)?;
+            return self.replace_unsynced_log();
+        };
         self.log_id = self.log_id.next(self.generation);
         self.checkpoint(contacts, Some(LogReference { id: self.log_id, is_partly_applied: false }))?;
         log.clear()?;
@@ -254,7 +299,10 @@ impl<M: Medium> Disk<M> {
     /// Makes the state file complete without the log, unless a failed commit is waiting for its retry.
     fn close_log(&mut self) -> Result<(), Failure> {
         let Some(file) = &self.file else { return Ok(()) };
-        if !self.pending.is_empty() || file.log()?.is_none() {
+        // If the state file was removed, the log is all that remains.
+        let is_intact =
+            self.medium.check_for_foreign_files().is_ok() && self.medium.is_in_place(FileKind::State);
+        if !is_intact || !self.pending.is_empty() || file.log()?.is_none() {
             return Ok(());
         }
         self.checkpoint(&self.contacts.clone(), None).inspect_err(|_| self.file = None)?;
@@ -264,28 +312,50 @@ impl<M: Medium> Disk<M> {
         Ok(())
     }
 
-    fn take_log(&mut self) -> Option<Log<M::File>> {
-        self.drop_unusable_log();
-        self.log.take().or_else(|| Log::open(self.medium.open(FileKind::Log).ok()?).ok())
+    /// Replaces a log whose sync has failed with an empty file. The state file must be complete.
+    fn replace_unsynced_log(&mut self) -> Result<(), Failure> {
+        if self.log_fuse.is_blown() {
+            self.medium.replace(FileKind::Log, |_| io::Result::Ok(()))?;
+            self.log_fuse = Fuse::default();
+        }
+        Ok(())
     }
 
-    /// Closes the log if its file was truncated, removed or replaced.
+    fn take_log(&mut self) -> Option<Log<Fused<M::File>>> {
+        self.drop_unusable_log();
+        if self.log_fuse.is_blown() {
+            return None;
+        }
+        self.log
+            .take()
+            .or_else(|| Log::open(self.log_fuse.protect(self.medium.open(FileKind::Log).ok()?)).ok())
+    }
+
+    /// Closes the log if its file was truncated or removed.
     fn drop_unusable_log(&mut self) {
         self.log.take_if(|log| !log.is_whole() || !self.medium.is_in_place(FileKind::Log));
     }
 
     /// Commits the logged and the pending records to the state file, which `next_log` then continues.
     fn checkpoint(&mut self, contacts: &[Address], next_log: Option<LogReference>) -> Result<(), Failure> {
-        if self.file.is_some() && !self.medium.is_in_place(FileKind::State) {
-            return Err(Failure::Damaged("the file was removed, emptied or replaced".into()));
+        let metadata =
+            Metadata { owner: &self.owner, contacts, log: next_log, applied_log: self.appended_log_id };
+        if self.needs_new_file {
+            let fuse = Fuse::default();
+            self.file = Some(self.medium.replace(FileKind::State, |backend| {
+                let file = File::open(fuse.protect(backend))?;
+                file.commit(self.pending.iter(), metadata, false)?;
+                Ok::<_, Failure>(file)
+            })?);
+            self.state_fuse = fuse;
+            self.needs_new_file = false;
+            return Ok(());
         }
         let file = match self.file.take() {
             Some(file) => file,
             None => self.open_file()?,
         };
         let file = self.file.insert(file);
-        let metadata =
-            Metadata { owner: &self.owner, contacts, log: next_log, applied_log: self.appended_log_id };
         let logged = self.logged.iter().filter(|(key, _)| !self.pending.contains_key(*key));
         let records = logged.clone().chain(&self.pending);
         // Release the reserved disk space only if the previous commit failed and this commit shrinks the
@@ -345,6 +415,8 @@ impl<M: Medium> Disk<M> {
         self.file = None;
         self.log = None;
         let name = self.medium.set_aside(FileKind::State)?;
+        self.state_fuse = Fuse::default();
+        self.needs_new_file = false;
         self.has_commit = false;
         self.logged.clear();
         Ok(QuarantinedFile { name, why })
@@ -368,11 +440,12 @@ fn apply_in_steps(file: &File, logged: &[RecordRef<'_>], metadata: Metadata<'_>)
 }
 
 fn replace_owner(medium: &impl Medium, owner: &Owner) -> Result<(), Failure> {
+    medium.drop_cache(FileKind::State)?;
     let backend = medium.open(FileKind::State)?;
     if backend.len().is_ok_and(|len| len == 0) {
         return Ok(());
     }
-    let file = File::open(backend)?;
+    let file = File::open(Fuse::default().protect(backend))?;
     let Some(previous) = file.owner()? else { return Ok(()) };
     if previous != *owner || !file.contacts()?.is_empty() {
         let metadata = Metadata { owner, contacts: &[], log: file.log()?, applied_log: file.applied_log()? };

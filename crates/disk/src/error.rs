@@ -68,6 +68,10 @@ pub enum CommitError {
     /// [`Store::forget_saved`](rumormill_core::Store::forget_saved).
     #[error("the state file was lost and will be rewritten: {0}")]
     Lost(QuarantinedFile),
+    /// A sync of the state file has failed, so the disk may lack any part of it that was being written. As after [`Lost`](Self::Lost),
+    /// the next commit must contain the whole store. It writes a new file, and the old one remains until that is synced.
+    #[error("a sync of the state file has failed, so a new file will replace it")]
+    Unsynced,
 }
 
 /// A damaged file that was quarantined: renamed, so that the node can start a new file.

@@ -1,12 +1,12 @@
 //! A node's data directory. One process uses it at a time, and only the user that owns its files can access
 //! them.
 
+use crate::claim::DirectoryClaim;
 use crate::durable::{create_directory, sync_directory};
-use crate::os::{file_id, open_private};
-use crate::{FileKind, Medium, OpenError};
+use crate::os::{self, open_private};
+use crate::{Disk, FileKind, Medium, OpenError};
 use redb::backends::FileBackend;
 use rumormill_core::rng::Rng;
-use std::cell::Cell;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -21,10 +21,7 @@ const RESERVE_BYTES: u64 = 1 << 20;
 /// A data directory, locked until this value is dropped or the process exits.
 #[derive(Debug)]
 pub struct LockedDirectory {
-    pub(crate) path: PathBuf,
-    /// Device and inode number of each [`FileKind`] when it was last opened. Used to detect that the file was
-    /// replaced.
-    opened_file_ids: [Cell<Option<(u64, u64)>>; 2],
+    claim: DirectoryClaim,
     lock: File,
 }
 
@@ -34,14 +31,37 @@ impl LockedDirectory {
         create_directory(path)?;
         let lock = open(&path.join(LOCK))?;
         check_lock_result(lock.try_lock())?;
-        Ok(Self { path: path.to_owned(), opened_file_ids: Default::default(), lock })
+        let directory = Self { claim: DirectoryClaim::new(path), lock };
+        for kind in [FileKind::State, FileKind::Log] {
+            directory.remove_draft(kind);
+        }
+        Ok(directory)
     }
 
-    fn path_of(&self, kind: FileKind) -> PathBuf {
-        self.path.join(match kind {
-            FileKind::State => "state.redb",
-            FileKind::Log => "state.wal",
-        })
+    fn path(&self) -> &Path {
+        self.claim.directory()
+    }
+
+    fn draft_path(&self, kind: FileKind) -> PathBuf {
+        self.claim.path_of(kind).with_added_extension("new")
+    }
+
+    fn remove_draft(&self, kind: FileKind) {
+        // Normally there is none. One that remains makes the next replacement fail.
+        let _ = fs::remove_file(self.draft_path(kind));
+    }
+}
+
+impl Disk<LockedDirectory> {
+    /// Returns the path of the data directory, which is locked for as long as this value exists.
+    pub fn directory(&self) -> &Path {
+        self.medium.path()
+    }
+
+    /// Returns the claim that the writers of the directory's other files must check.
+    #[doc(hidden)]
+    pub fn claim(&self) -> DirectoryClaim {
+        self.medium.claim.clone()
     }
 }
 
@@ -58,35 +78,63 @@ impl Medium for LockedDirectory {
 
     fn open(&self, kind: FileKind) -> io::Result<FileBackend> {
         // A cleanup job may have removed the directory while the node was running.
-        create_directory(&self.path)?;
-        let file = open(&self.path_of(kind))?;
-        sync_directory(&self.path)?;
-        self.opened_file_ids[kind as usize].set(file_id(&file.metadata()?));
+        create_directory(self.path())?;
+        let file = self.claim.take(kind, open)?;
+        sync_directory(self.path())?;
         Ok(FileBackend::new(file))
     }
 
+    fn drop_cache(&self, kind: FileKind) -> io::Result<()> {
+        os::drop_cache(&self.claim.take(kind, open)?)
+    }
+
+    fn check_for_foreign_files(&self) -> io::Result<()> {
+        self.claim.check()
+    }
+
     fn is_in_place(&self, kind: FileKind) -> bool {
-        match fs::metadata(self.path_of(kind)) {
-            Ok(file) => file.len() > 0 && file_id(&file) == self.opened_file_ids[kind as usize].get(),
+        match fs::metadata(self.claim.path_of(kind)) {
+            Ok(file) => file.len() > 0,
             // Only a missing file counts as removed. Any other error is reported by the next write.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }
 
+    fn replace<T, E: From<io::Error>>(
+        &self,
+        kind: FileKind,
+        fill: impl FnOnce(FileBackend) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.claim.check()?;
+        create_directory(self.path())?;
+        let draft = self.draft_path(kind);
+        let file = open_private(OpenOptions::new().read(true).write(true).create_new(true), &draft)?;
+        let result = fill(FileBackend::new(file)).and_then(|filled| {
+            self.claim.take(kind, |path| fs::rename(&draft, path))?;
+            sync_directory(self.path())?;
+            Ok(filled)
+        });
+        self.remove_draft(kind);
+        result
+    }
+
     fn set_aside(&self, kind: FileKind) -> io::Result<String> {
-        let path = self.path_of(kind);
+        self.claim.check()?;
+        let path = self.claim.path_of(kind);
         if !path.try_exists()? {
+            self.claim.release(kind);
             return Ok("nothing (the file no longer exists)".to_owned());
         }
         let mut names = (1..).map(|number| path.with_added_extension(format!("damaged-{number}")));
         let free = names.find(|name| !name.exists()).expect("an unused name exists");
         fs::rename(&path, &free)?;
-        sync_directory(&self.path)?;
+        self.claim.release(kind);
+        sync_directory(self.path())?;
         Ok(free.display().to_string())
     }
 
     fn reserve_space(&self) {
-        let path = self.path.join(RESERVE);
+        let path = self.path().join(RESERVE);
         let existed = path.exists();
         // Filling fails if the disk is nearly full. If the reserve file already existed, keep it, with as
         // much space as it could reclaim. If it is new, remove it, so that it does not take the last free
@@ -99,7 +147,7 @@ impl Medium for LockedDirectory {
     fn release_space(&self) {
         // Truncate the reserve file to free its space. An error can be ignored, because the commit that needs
         // the space then fails and reports the full disk.
-        let _ = OpenOptions::new().write(true).truncate(true).open(self.path.join(RESERVE));
+        let _ = OpenOptions::new().write(true).truncate(true).open(self.path().join(RESERVE));
     }
 }
 

@@ -13,15 +13,18 @@
 //! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
 //! clock. The caller decides when to commit.
 
-mod directory;
+mod claim;
 mod disk;
 mod durable;
 mod error;
 mod file;
 mod folder;
+mod fuse;
 mod log;
 mod os;
 
+#[doc(hidden)]
+pub use claim::DirectoryClaim;
 pub use disk::{Disk, Opened};
 #[doc(hidden)]
 pub use durable::sync_directory;
@@ -48,11 +51,29 @@ pub trait Medium {
     /// Opens a file, creating it if necessary.
     fn open(&self, kind: FileKind) -> io::Result<Self::File>;
 
-    /// Returns `false` if a file has been removed, emptied or replaced since it was last opened. Writes
-    /// through the open handle would then be lost.
+    /// Removes a file's pages from the operating system's cache. After a failed sync, even one of an earlier process, the cache
+    /// can have data that will never reach the disk.
+    fn drop_cache(&self, _kind: FileKind) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Fails if a file that this medium has not opened has taken the place of one that it has. Nothing is then committed.
+    fn check_for_foreign_files(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Returns `false` if a file has been removed or emptied. Writes through the open handle would then be lost.
     fn is_in_place(&self, _kind: FileKind) -> bool {
         true
     }
+
+    /// Creates a new file, and passes it to `fill`, which writes and syncs it. If that succeeds, the new file atomically and durably
+    /// takes the place of the old one. Otherwise it is removed.
+    fn replace<T, E: From<io::Error>>(
+        &self,
+        kind: FileKind,
+        fill: impl FnOnce(Self::File) -> Result<T, E>,
+    ) -> Result<T, E>;
 
     /// Quarantines a damaged file and returns its new name. The next [`open`](Self::open) creates a new file.
     fn set_aside(&self, kind: FileKind) -> io::Result<String>;

@@ -8,6 +8,19 @@ pub(crate) use system::{file_id, open_private, private_directory_builder};
 
 pub(crate) const CAN_SYNC_DIRECTORIES: bool = cfg!(unix);
 
+/// Writes a file's changed pages, and removes all its pages from the cache.
+#[cfg(target_os = "linux")]
+pub(crate) fn drop_cache(file: &File) -> io::Result<()> {
+    file.sync_data()?;
+    Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
+}
+
+/// macOS and Windows have no such call for one file.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn drop_cache(_file: &File) -> io::Result<()> {
+    Ok(())
+}
+
 #[cfg(unix)]
 mod system {
     use super::{DirBuilder, File, Metadata, OpenOptions, Path, io};

@@ -82,7 +82,7 @@ impl NodeBuilder {
         let cluster = if self.leaf.is_some() { LEAF_CLUSTER } else { cluster };
         let Opened { store, contacts, disk, set_aside } =
             open_disk(folder, cluster, writer, identity).await?;
-        let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
+        let directory = Arc::new(DataDirectory(disk.claim()));
         let files = directory.clone();
         // A leaf copies its keys from its hub again.
         let has_lost_writes = set_aside.is_some() && self.leaf.is_none();

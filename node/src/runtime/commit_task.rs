@@ -10,7 +10,7 @@ use super::disk::CommitHandle;
 use super::logic::{CallAgent, StoreCaller};
 use rumormill_agent::history::RewriteResult;
 use rumormill_agent::tasks::commit::{
-    BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
+    BatchSelector, COMMIT_INTERVAL, CommitProgress, FILE_CHECK_INTERVAL, RETRY_INTERVAL, STALLED_AFTER,
 };
 use rumormill_agent::{Savers, WriteFileError};
 use rumormill_core::engine::SyncState;
@@ -26,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
 
 /// Number of pending changes that triggers an immediate commit. It bounds the loss in a burst, apart from the
@@ -46,6 +46,13 @@ impl Default for CommitSchedule {
     fn default() -> Self {
         Self { commit_interval: COMMIT_INTERVAL, pending_changes_max: CHANGES_MAX }
     }
+}
+
+/// A change of the [`LossMarker`](rumormill_agent::LossMarker). It is set before a commit, and cleared after one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LossChange {
+    Begin,
+    End,
 }
 
 /// The destination of commits.
@@ -140,6 +147,7 @@ impl CommitTask {
         let mut selector = BatchSelector::default();
         // The contacts of the latest commit, if it succeeded without a stall.
         let mut saved_contacts = None;
+        let mut files_checked_at = Instant::now();
         loop {
             let is_refused = progress.borrow().write_error.is_some();
             if is_refused {
@@ -159,6 +167,7 @@ impl CommitTask {
             }
             let count = batches_taken.clone();
             let is_last = final_batch.get().is_some();
+            let is_loss_marked = loss.is_set();
             let read_instances = saved.snapshot_taker(is_last);
             let pending = caller.call_agent(move |agent, now| {
                 let store = agent.engine().state();
@@ -168,15 +177,23 @@ impl CommitTask {
                 count.fetch_add(u64::from(changes.is_some()), Ordering::SeqCst);
                 let is_complete =
                     changes.is_some() && agent.engine().sync_status().state == SyncState::Synced;
-                (changes.unwrap_or_default(), contacts, instances, is_complete, selector)
+                let loss_change = match (is_loss_marked, agent.engine().has_lost_writes()) {
+                    (false, true) => Some(LossChange::Begin),
+                    (true, false) if is_complete => Some(LossChange::End),
+                    _ => None,
+                };
+                (changes.unwrap_or_default(), contacts, instances, loss_change, selector)
             });
-            let Ok((changes, contacts, instances, is_complete, next_selector)) = pending.await else { break };
+            let Ok((changes, contacts, instances, loss_change, next_selector)) = pending.await else { break };
             selector = next_selector;
             let batch = batches_taken.load(Ordering::SeqCst);
-            let ends_loss = loss.is_set() && is_complete;
+            // Only a commit notices a removed file.
+            let must_check_files =
+                final_batch.get().is_some() || files_checked_at.elapsed() >= FILE_CHECK_INTERVAL;
             if changes.is_empty()
+                && !must_check_files
                 && instances.is_none()
-                && !ends_loss
+                && loss_change.is_none()
                 && saved_contacts.as_ref() == Some(&contacts)
             {
                 // Waking a thread in each interval would be much of an idle node's work.
@@ -187,6 +204,9 @@ impl CommitTask {
             let has_changes = !changes.store.is_empty();
             let saver = saver.clone();
             let mut committed = scheduling.spawn_blocking(move || {
+                if loss_change == Some(LossChange::Begin) {
+                    loss.set();
+                }
                 if changes.has_purge() {
                     disk.request_checkpoint();
                 }
@@ -195,6 +215,7 @@ impl CommitTask {
                 let records = copies.save(changes.old_data_copies, changes.store).map_err(refused);
                 let outcome = records.and_then(|records| disk.commit(records, &contacts));
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(refused));
+                let ends_loss = loss_change == Some(LossChange::End);
                 let outcome =
                     outcome.and_then(|()| if ends_loss { loss.clear().map_err(refused) } else { Ok(()) });
                 ((disk, saved, copies, loss), rewrite, outcome)
@@ -214,6 +235,7 @@ impl CommitTask {
             // The runtime is shutting down.
             let Ok((back, rewrite, outcome)) = committed else { return };
             (disk, saved, copies, loss) = back;
+            files_checked_at = Instant::now();
             if is_stalled || outcome.is_err() {
                 saved_contacts = None;
             }
@@ -234,7 +256,7 @@ impl CommitTask {
                     }
                     progress.send_modify(|progress| progress.on_failed(why));
                 }
-                Err(lost @ CommitError::Lost(_)) => {
+                Err(lost @ (CommitError::Lost(_) | CommitError::Unsynced)) => {
                     error!(%node, "{lost}");
                     progress.send_modify(|progress| progress.write_error = None);
                     if caller.call_agent(|agent, now| agent.engine_mut(now).forget_saved()).await.is_err() {

@@ -1,4 +1,4 @@
-//! The file that keeps a node incomplete across restarts, after damage to its store.
+//! The file that keeps a node incomplete across restarts, after damage to its store, or to that of the node that it has copied.
 
 use crate::LOG_TARGET;
 use crate::error::WriteFileError;
@@ -17,12 +17,11 @@ pub struct LossMarker {
 }
 
 impl LossMarker {
-    /// Blocks on file I/O. A failure is only logged, because a node also starts on a full disk.
+    /// Creates the file, like [`set`](Self::set).
     pub fn create(files: Arc<dyn Files>) -> Self {
-        if let Err(cause) = files.replace(FILE_NAME, "") {
-            error!(target: LOG_TARGET, %cause, "failed to write {FILE_NAME}; a restart would accept the loss of data");
-        }
-        Self { files, is_set: true }
+        let mut marker = Self { files, is_set: false };
+        marker.set();
+        marker
     }
 
     pub(crate) fn open(files: Arc<dyn Files>) -> io::Result<Self> {
@@ -31,6 +30,14 @@ impl LossMarker {
 
     pub fn is_set(&self) -> bool {
         self.is_set
+    }
+
+    /// Blocks on file I/O. A failure is only logged, because a node also starts on a full disk.
+    pub fn set(&mut self) {
+        if let Err(cause) = self.files.replace(FILE_NAME, "") {
+            error!(target: LOG_TARGET, %cause, "failed to write {FILE_NAME}; a restart would accept the loss of data");
+        }
+        self.is_set = true;
     }
 
     /// Call this after committing the store of a synced node. Blocks on file I/O.

@@ -12,6 +12,9 @@ pub const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval between retries after a failed commit.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Interval at which an idle node checks that its files still exist. Each check wakes a thread.
+pub const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Duration from which a commit counts as stalled. A healthy disk takes milliseconds.
 pub const STALLED_AFTER: Duration = Duration::from_secs(5);
 

@@ -1,8 +1,9 @@
 //! Tests on real directories: locking, ownership, permissions and damaged files.
 
 use crate::support::{address, open, read, set};
-use rumormill_disk::{LockedDirectory, OpenError};
+use rumormill_disk::{CommitError, FileKind, LockedDirectory, Medium, OpenError, StorageBackend};
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// Returns a path for a data directory, and removes any data that an earlier test run left there.
@@ -14,6 +15,17 @@ fn place(name: &str) -> PathBuf {
 
 fn take(path: &Path) -> LockedDirectory {
     LockedDirectory::take(path).expect("the directory is not locked")
+}
+
+/// Copies the store's files to the directory `name`, as a kill would leave them.
+#[cfg(unix)]
+fn snapshot(path: &Path, name: &str) -> PathBuf {
+    let snapshot = place(name);
+    fs::create_dir(&snapshot).expect("create the directory");
+    for file in ["state.redb", "state.wal"] {
+        fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
+    }
+    snapshot
 }
 
 #[test]
@@ -91,13 +103,76 @@ fn file_that_is_removed_or_emptied_during_a_run_loses_no_commit() {
                     .expect("the file exists");
             }
         }
-        let snapshot = place("file-lost-snapshot");
-        fs::create_dir(&snapshot).expect("create the directory");
-        for file in ["state.redb", "state.wal"] {
-            fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
-        }
-        let opened = open(take(&snapshot), "a", 2).expect("open the directory");
+        let opened = open(take(&snapshot(&path, "file-lost-snapshot")), "a", 2).expect("open the directory");
         assert_eq!((opened.store.len(), opened.set_aside), (4, None), "{name}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn commit_without_changes_restores_a_removed_file() {
+    for name in ["state.wal", "state.redb"] {
+        let path = place("idle");
+        let mut opened = open(take(&path), "a", 1).expect("a new directory");
+        for key in ["checkpoint", "logged"] {
+            set(&mut opened.store, key, 1);
+            opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
+        }
+        fs::remove_file(path.join(name)).expect("the file exists");
+        if let Err(error) = opened.disk.commit(Vec::new(), &[]) {
+            assert!(matches!(error, CommitError::Lost(_)), "{error}");
+            opened.store.forget_saved();
+            opened.disk.commit(opened.store.save(), &[]).expect("a new file");
+        }
+        let opened = open(take(&snapshot(&path, "idle-snapshot")), "a", 2).expect("open the directory");
+        assert_eq!((opened.store.len(), opened.set_aside), (2, None), "{name}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn foreign_file_stops_all_commits_until_it_is_removed() {
+    for name in ["state.wal", "state.redb"] {
+        let path = place("foreign-file");
+        let mut opened = open(take(&path), "a", 1).expect("a new directory");
+        set(&mut opened.store, "before", 1);
+        opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
+        fs::remove_file(path.join(name)).expect("the file exists");
+        fs::write(path.join(name), "foreign").expect("write the file");
+
+        set(&mut opened.store, "after", 1);
+        let error = opened.disk.commit(opened.store.save(), &[]).expect_err("the file is foreign");
+        assert!(matches!(&error, CommitError::Refused(why) if why.contains(name)), "{error}");
+        assert_eq!(fs::read(path.join(name)).expect("the file exists"), b"foreign");
+
+        fs::remove_file(path.join(name)).expect("the file exists");
+        if opened.disk.commit(Vec::new(), &[]).is_err() {
+            opened.store.forget_saved();
+            opened.disk.commit(opened.store.save(), &[]).expect("a new file");
+        }
+        drop(opened);
+        assert_eq!(open(take(&path), "a", 2).expect("open the directory").store.len(), 2, "{name}");
+    }
+}
+
+#[test]
+fn file_is_replaced_only_by_a_finished_one() {
+    let path = place("replaced");
+    fs::create_dir(&path).expect("create the directory");
+    fs::write(path.join("state.redb"), "old").expect("write the file");
+    fs::write(path.join("state.redb.new"), "left by a crash").expect("write the file");
+    let directory = take(&path);
+    directory.open(FileKind::State).expect("open the file");
+    for (outcome, expected) in [(Err(io::Error::other("the sync failed")), "old"), (Ok(()), "new")] {
+        let is_finished = outcome.is_ok();
+        let result = directory.replace(FileKind::State, |file| {
+            file.write(0, b"new").expect("write the draft");
+            outcome
+        });
+        assert_eq!(result.is_ok(), is_finished);
+        assert_eq!(fs::read_to_string(path.join("state.redb")).expect("the file exists"), expected);
+        assert!(!path.join("state.redb.new").exists());
+        directory.check_for_foreign_files().expect("the file is the directory's own");
     }
 }
 

@@ -40,7 +40,7 @@ fn damage_before_the_last_commit_is_reported_and_keeps_earlier_commits() {
         medium.restore(&image);
         let mut log = medium.content(FileKind::Log);
         log[at] ^= 1 << (at % 8);
-        medium.replace(FileKind::Log, log);
+        medium.overwrite(FileKind::Log, log);
         let expected = Some(1 + (at / commit_bytes) as u64);
         let opened = open(medium.clone(), "a", 2).expect("damage does not prevent a start");
         assert_eq!(read(&opened.store, "k"), expected, "byte {at}");
@@ -56,7 +56,7 @@ fn damage_before_the_last_commit_is_reported_and_keeps_earlier_commits() {
 #[test]
 fn missing_log_is_reported_only_after_a_crash() {
     let medium = killed_after(3);
-    medium.replace(FileKind::Log, Vec::new());
+    medium.overwrite(FileKind::Log, Vec::new());
     let opened = open(medium, "a", 2).expect("open the disk");
     assert_eq!(read(&opened.store, "k"), Some(1));
     assert!(opened.set_aside.expect("commits are lost").why.contains("log is missing"));
@@ -64,7 +64,7 @@ fn missing_log_is_reported_only_after_a_crash() {
     let medium = killed_after(3);
     drop(open(medium.clone(), "a", 2).expect("open the disk"));
     assert_eq!(used_log_bytes(&medium), 0);
-    medium.replace(FileKind::Log, Vec::new());
+    medium.overwrite(FileKind::Log, Vec::new());
     let opened = open(medium, "a", 3).expect("open the disk");
     assert_eq!((read(&opened.store, "k"), opened.set_aside), (Some(3), None));
 }
@@ -82,7 +82,7 @@ fn log_without_its_state_file_is_reported() {
         medium.kill();
         drop(disk);
         medium.revive();
-        medium.replace(FileKind::State, older);
+        medium.overwrite(FileKind::State, older);
         let damaged = open(medium, "a", 3).expect("open the disk").set_aside.expect("commits are lost");
         let cause = if is_older_copy { "missing or was replaced" } else { "missing or empty" };
         assert!(damaged.why.contains(cause), "{damaged}");
@@ -93,7 +93,7 @@ fn log_without_its_state_file_is_reported() {
 fn missing_state_file_is_reported_once_after_a_clean_stop() {
     let medium = killed_after(2);
     drop(open(medium.clone(), "a", 2).expect("open the disk"));
-    medium.replace(FileKind::State, Vec::new());
+    medium.overwrite(FileKind::State, Vec::new());
     assert!(open(medium.clone(), "a", 3).expect("open the disk").set_aside.is_some());
     assert_eq!(open(medium, "a", 4).expect("open the disk").set_aside, None);
 }

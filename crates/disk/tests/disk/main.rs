@@ -3,6 +3,7 @@
 
 mod cluster;
 mod cost;
+mod failed_syncs;
 mod faults;
 mod folder;
 mod faulty_disk;

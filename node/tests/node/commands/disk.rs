@@ -236,6 +236,64 @@ fn removed_state_file_is_rewritten() {
     fails(&run, 1, &["the path is not a directory"]);
 }
 
+/// Without a history, an idle node has no other reason to touch its directory.
+#[cfg(unix)]
+#[tokio::test]
+async fn idle_or_stopping_node_rewrites_a_removed_store() {
+    for stops_at_once in [true, false] {
+        let data = data_directory("removed-while-idle");
+        let start = || plain_node().name("a").data_dir(&data).history_bytes_max(0).start();
+        let node = start().await.expect("the node starts");
+        node.set("k", 1).await.expect("set");
+        std::fs::remove_dir_all(&data).expect("the path exists");
+        if !stops_at_once {
+            let has_store = async || data.join("state.redb").exists().then_some(());
+            crate::support::until("a new state file", has_store).await;
+        }
+        node.shutdown_checked().await.expect("the store is saved");
+        let node = start().await.expect("the node starts");
+        assert_eq!(node.get("k").await, Ok(Some(1.into())));
+        node.shutdown().await;
+    }
+}
+
+/// A volume that is mounted late hides the node's files, and shows those of its previous run.
+#[cfg(unix)]
+#[test]
+fn directory_that_appears_under_a_running_node_is_not_changed() {
+    let contents = |directory: &std::path::Path| {
+        let paths =
+            std::fs::read_dir(directory).expect("the directory exists").flatten().map(|entry| entry.path());
+        let files = paths
+            .map(|path| (path.file_name().map(ToOwned::to_owned), std::fs::read(&path).expect("a file")));
+        files.collect::<std::collections::BTreeMap<_, _>>()
+    };
+    let volume = data_directory("late-volume");
+    let node = Process::start_with_data("a", "127.0.0.1:0", &volume, &[]);
+    node.request(&["set", "precious", "1"]);
+    node.request(&["service", "add", "db"]);
+    kill(node.running.0.id());
+    drop(node);
+    let before = contents(&volume);
+
+    // Renaming a link exchanges the directories in one step, as a mount does.
+    let root = data_directory("late-mount");
+    std::fs::create_dir_all(root.join("hidden")).expect("create the directory");
+    std::os::unix::fs::symlink("hidden", root.join("data")).expect("create the link");
+    std::os::unix::fs::symlink(&volume, root.join("mounted")).expect("create the link");
+    let mut node = Process::start_with_data("a", "127.0.0.1:0", &root.join("data"), &[]);
+    node.request(&["set", "early", "1"]);
+    std::fs::rename(root.join("mounted"), root.join("data")).expect("rename the link");
+
+    until("the idle node to notice", || node.logged("is not the file that this node has opened"));
+    fails(&["set", "late", "1", "--url", &node.url], 1, &["restart the node"]);
+    // A purge and an instance would rewrite the other files.
+    output(&["history", "early", "--purge", "--yes", "--url", &node.url]);
+    output(&["service", "add", "cache", "--url", &node.url]);
+    assert_eq!(node.running.stop().expect("the node stops").code(), Some(1));
+    assert!(contents(&volume) == before, "the volume has changed");
+}
+
 #[test]
 fn node_that_has_lost_writes_is_incomplete_until_the_loss_is_accepted() {
     let data = data_directory("lost");
@@ -256,6 +314,14 @@ fn node_that_has_lost_writes_is_incomplete_until_the_loss_is_accepted() {
     };
     drop(restart_as("incomplete"));
     let node = restart_as("incomplete");
+
+    // A new node has only the damaged node's data.
+    let copy = data_directory("lost-copy");
+    let new = Process::start_with_data("b", "127.0.0.1:0", &copy, &["--join", &node.url]);
+    until("the new node to record the loss", || copy.join("lost-writes").exists().then_some(()));
+    assert_eq!(node.request(&["status"])["sync"]["state"], "incomplete");
+    drop(new);
+
     node.request(&["accept-loss"]);
     assert_eq!(node.request(&["status"])["sync"]["state"], "synced");
     node.request(&["set", "four", "1"]);
