@@ -1,6 +1,6 @@
 //! The model of a machine in a run with rollouts: its service, its consumers, and its node's local facts.
 //!
-//! The model makes no decision about a rollout. `sim::rollouts` connects it to the state machine of `rumormill-core`.
+//! The model makes no decision about a rollout. `sim::rollouts` connects it to the state machine of `rumormill-rollout`.
 
 mod records;
 mod environment;
