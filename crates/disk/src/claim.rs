@@ -53,8 +53,8 @@ impl DirectoryClaim {
             };
             if !is_own {
                 return Err(io::Error::other(format!(
-                    "{} is not the file that this node has opened, as after a late mount; restart the node to use that \
-                     file, or move it away to keep the node's current data",
+                    "{} is not the file that this node has opened, as after a late mount; move it away to keep \
+                     the current data, or restart the node if state.redb and state.wal both come from the data that you want",
                     path.display()
                 )));
             }

@@ -3,7 +3,7 @@
 
 use crate::error::{CommitError, OpenError, QuarantinedFile};
 use crate::file::{Failure, File, LogReference, Metadata, Owner, RecordRef, Records};
-use crate::fuse::{Fuse, Fused};
+use crate::fuse::Fuse;
 use crate::log::{Log, LogId, Replay, replay};
 use crate::{FileKind, Medium};
 use redb::StorageBackend;
@@ -60,7 +60,7 @@ pub struct Disk<M: Medium> {
     /// declared before `medium`, so that the file is closed before the directory lock is released.
     file: Option<File>,
     /// The log that continues the state file. While it is `None`, a commit must be a checkpoint.
-    log: Option<Log<Fused<M::File>>>,
+    log: Option<Log>,
     state_fuse: Fuse,
     log_fuse: Fuse,
     /// `true` from [`CommitError::Unsynced`] until a new state file is in place. `pending` is then the whole store.
@@ -153,8 +153,8 @@ impl<M: Medium> Disk<M> {
     pub fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         self.pending.extend(changes.into_iter().map(|Saved { key, value }| (key, value)));
         self.medium.check_for_foreign_files().map_err(|error| CommitError::Refused(error.to_string()))?;
-        if (self.has_commit || self.file.is_some()) && !self.medium.is_in_place(FileKind::State) {
-            return Err(self.on_damage("the file was removed or emptied".to_owned()));
+        if self.is_state_file_lost() {
+            return Err(self.on_damage("another program has removed or overwritten the file".to_owned()));
         }
         // The whole store has at least one record.
         if self.needs_new_file && self.pending.is_empty() {
@@ -202,13 +202,19 @@ impl<M: Medium> Disk<M> {
         self.log = None;
     }
 
+    fn is_state_file_lost(&self) -> bool {
+        let is_overwritten = self.file.as_ref().is_some_and(|file| file.backend.detect_overwrite());
+        let must_exist = self.has_commit || self.file.is_some();
+        is_overwritten || (must_exist && !self.medium.is_in_place(FileKind::State))
+    }
+
     /// Returns `true` if the files need a checkpoint although nothing may have changed.
     fn needs_repair(&self) -> bool {
         let refers_to_log = |file: &File| !matches!(file.log(), Ok(None));
         let lacks_log = self.log.is_none()
             && !self.medium.is_in_place(FileKind::Log)
             && self.file.as_ref().is_some_and(refers_to_log);
-        lacks_log || self.is_failing || self.state_fuse.is_blown()
+        lacks_log || self.is_failing || self.state_fuse.is_blown() || self.log_fuse.is_blown()
     }
 
     /// Quarantines the state file of a running node, and returns the error for its commit.
@@ -287,7 +293,7 @@ impl<M: Medium> Disk<M> {
         // Without a usable log, every commit is a checkpoint.
         let Some(mut log) = self.take_log() else {
             self.checkpoint(contacts, None)?;
-            return self.replace_unsynced_log();
+            return self.replace_blown_log();
         };
         self.log_id = self.log_id.next(self.generation);
         self.checkpoint(contacts, Some(LogReference { id: self.log_id, is_partly_applied: false }))?;
@@ -300,8 +306,7 @@ impl<M: Medium> Disk<M> {
     fn close_log(&mut self) -> Result<(), Failure> {
         let Some(file) = &self.file else { return Ok(()) };
         // If the state file was removed, the log is all that remains.
-        let is_intact =
-            self.medium.check_for_foreign_files().is_ok() && self.medium.is_in_place(FileKind::State);
+        let is_intact = self.medium.check_for_foreign_files().is_ok() && !self.is_state_file_lost();
         if !is_intact || !self.pending.is_empty() || file.log()?.is_none() {
             return Ok(());
         }
@@ -312,8 +317,8 @@ impl<M: Medium> Disk<M> {
         Ok(())
     }
 
-    /// Replaces a log whose sync has failed with an empty file. The state file must be complete.
-    fn replace_unsynced_log(&mut self) -> Result<(), Failure> {
+    /// Replaces a log whose fuse has blown with an empty file. The state file must be complete.
+    fn replace_blown_log(&mut self) -> Result<(), Failure> {
         if self.log_fuse.is_blown() {
             self.medium.replace(FileKind::Log, |_| io::Result::Ok(()))?;
             self.log_fuse = Fuse::default();
@@ -321,7 +326,7 @@ impl<M: Medium> Disk<M> {
         Ok(())
     }
 
-    fn take_log(&mut self) -> Option<Log<Fused<M::File>>> {
+    fn take_log(&mut self) -> Option<Log> {
         self.drop_unusable_log();
         if self.log_fuse.is_blown() {
             return None;
@@ -331,7 +336,7 @@ impl<M: Medium> Disk<M> {
             .or_else(|| Log::open(self.log_fuse.protect(self.medium.open(FileKind::Log).ok()?)).ok())
     }
 
-    /// Closes the log if its file was truncated or removed.
+    /// Closes the log if its file was truncated, overwritten or removed.
     fn drop_unusable_log(&mut self) {
         self.log.take_if(|log| !log.is_whole() || !self.medium.is_in_place(FileKind::Log));
     }

@@ -2,11 +2,9 @@
 //! names of the node and its cluster. All redb errors are mapped to the few cases that callers handle
 //! differently.
 
+use crate::fuse::Fused;
 use crate::log::LogId;
-use redb::{
-    BackendError, Database, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
-    TableError,
-};
+use redb::{BackendError, Database, Error, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use rumormill_core::store::{Limits, Store};
 use rumormill_core::{Address, Writer};
 use std::collections::BTreeMap;
@@ -112,21 +110,24 @@ pub(crate) struct SizeChange {
 
 /// An open state file.
 #[derive(Debug)]
-pub(crate) struct File(Option<Database>);
+pub(crate) struct File {
+    database: Option<Database>,
+    pub(crate) backend: Fused,
+}
 
 impl File {
     /// Opens the file and verifies the checksum of every page. This is the only chance to detect corruption,
     /// because redb does not verify pages when it reads them later.
-    pub(crate) fn open(backend: impl StorageBackend) -> Result<Self, Failure> {
+    pub(crate) fn open(backend: Fused) -> Result<Self, Failure> {
         catch_corruption(|| {
             let mut builder = Database::builder();
             builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
-            Ok(Self(Some(builder.create_with_backend(backend)?)))
+            Ok(Self { database: Some(builder.create_with_backend(backend.clone())?), backend })
         })
     }
 
     fn database(&self) -> &Database {
-        self.0.as_ref().expect("the database is taken only on drop")
+        self.database.as_ref().expect("the database is taken only on drop")
     }
 
     /// Returns the names of the cluster and node that the file belongs to, or `None` if nothing has been
@@ -231,7 +232,7 @@ impl File {
 
     /// Returns the file's unused pages to the file system. A crash during compaction loses no data.
     pub(crate) fn compact(&mut self) -> Result<(), Failure> {
-        let database = self.0.as_mut().expect("the database is taken only on drop");
+        let database = self.database.as_mut().expect("the database is taken only on drop");
         catch_corruption(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
@@ -289,7 +290,7 @@ impl File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        let database = self.0.take();
+        let database = self.database.take();
         // Dropping the database writes to the file, and redb can panic if the file is damaged. Ignore such a
         // panic.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(database)));

@@ -123,6 +123,8 @@ impl Medium for LockedDirectory {
         let path = self.claim.path_of(kind);
         if !path.try_exists()? {
             self.claim.release(kind);
+            // The node's other files are rewritten before the next commit.
+            create_directory(self.path())?;
             return Ok("nothing (the file no longer exists)".to_owned());
         }
         let mut names = (1..).map(|number| path.with_added_extension(format!("damaged-{number}")));

@@ -14,6 +14,7 @@
 //! one. An invalid frame before a valid one is therefore damage.
 
 use crate::file::Records;
+use crate::fuse::Fused;
 use redb::{BackendError, StorageBackend};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -36,15 +37,15 @@ impl LogId {
 
 /// A log that is open for writing.
 #[derive(Debug)]
-pub(crate) struct Log<F> {
-    file: F,
+pub(crate) struct Log {
+    file: Fused,
     /// Offset from which the file contains only zeros.
     end: usize,
 }
 
-impl<F: StorageBackend> Log<F> {
+impl Log {
     /// Allocates the file if it is new. An existing log keeps its frames, and counts as full until it is cleared.
-    pub(crate) fn open(file: F) -> Result<Self, BackendError> {
+    pub(crate) fn open(file: Fused) -> Result<Self, BackendError> {
         let mut log = Self { file, end: LOG_BYTES };
         if log.file.len()? != LOG_BYTES as u64 {
             log.file.set_len(0)?;
@@ -57,9 +58,9 @@ impl<F: StorageBackend> Log<F> {
         Ok(log)
     }
 
-    /// Returns `false` if another program has truncated the file.
+    /// Returns `false` if another program has truncated or overwritten the file.
     pub(crate) fn is_whole(&self) -> bool {
-        self.file.len().is_ok_and(|len| len == LOG_BYTES as u64)
+        !self.file.detect_overwrite() && self.file.len().is_ok_and(|len| len == LOG_BYTES as u64)
     }
 
     /// Appends a commit durably. Returns `false` if it does not fit. After an error, the log must not be used again.

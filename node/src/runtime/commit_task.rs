@@ -210,7 +210,8 @@ impl CommitTask {
                 if changes.has_purge() {
                     disk.request_checkpoint();
                 }
-                let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
+                let rewrite =
+                    saver.as_ref().zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
                 let refused = |error: WriteFileError| CommitError::Refused(error.to_string());
                 let records = copies.save(changes.old_data_copies, changes.store).map_err(refused);
                 let outcome = records.and_then(|records| disk.commit(records, &contacts));
@@ -218,6 +219,16 @@ impl CommitTask {
                 let ends_loss = loss_change == Some(LossChange::End);
                 let outcome =
                     outcome.and_then(|()| if ends_loss { loss.clear().map_err(refused) } else { Ok(()) });
+                // The whole directory may have been removed.
+                if let Err(CommitError::Lost(_)) = outcome {
+                    saved.forget_saved();
+                    if let Some(saver) = saver {
+                        saver.forget_saved();
+                    }
+                    if loss.is_set() {
+                        loss.set();
+                    }
+                }
                 ((disk, saved, copies, loss), rewrite, outcome)
             });
             let prompt = timeout(STALLED_AFTER, &mut committed).await;

@@ -80,6 +80,13 @@ impl HistorySaver {
         })
     }
 
+    /// Requests a rewrite. Call this if the file may have been removed.
+    pub fn forget_saved(&self) {
+        let mut files = self.lock_files();
+        self.append_frames(&mut files, None);
+        self.report_file_fullness(&files);
+    }
+
     /// Saves all records and waits until they are on disk. Neither the agent nor a rewrite may be running.
     pub fn save(&self) -> Option<RewriteResult> {
         let rewritten = self.append(self.history.take_unsaved_batch(true)).map(FileRewrite::run);

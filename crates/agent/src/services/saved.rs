@@ -88,6 +88,11 @@ impl SavedInstances {
         }
     }
 
+    /// Makes the file outdated. Call this if it may have been removed.
+    pub fn forget_saved(&mut self) {
+        self.revisions.persistent_state = u64::MAX;
+    }
+
     /// Replaces the file. Only its owner can read it, because checks can contain credentials.
     pub fn save(&mut self, update: Option<RegistryFileUpdate>) -> Result<(), WriteFileError> {
         let Some(update) = update else { return Ok(()) };

@@ -6,12 +6,12 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Value};
 
 #[test]
-fn random_writes_to_ten_thousand_keys_read_nothing_from_the_file() {
+fn random_writes_to_ten_thousand_keys_read_no_page() {
     const KEYS: u32 = 10_000;
     let medium = FaultyDisk::new(1);
     let mut opened = open(medium.clone(), "a", 1).expect("the disk is empty");
     let mut rng = Rng::new(1);
-    let bytes_read_by_opening = medium.traffic().bytes_read;
+    let page_reads_by_opening = medium.traffic().page_reads;
     for commit in 0..30 {
         let value = Value::text(&format!("{commit:032}")).expect("a short value");
         for _ in 0..1_000 {
@@ -20,7 +20,7 @@ fn random_writes_to_ten_thousand_keys_read_nothing_from_the_file() {
         }
         opened.disk.commit(opened.store.save(), &[]).expect("the disk works");
     }
-    assert_eq!(medium.traffic().bytes_read, bytes_read_by_opening);
+    assert_eq!(medium.traffic().page_reads, page_reads_by_opening);
 }
 
 /// The writes fill the log several times, so the mean includes its checkpoints.

@@ -11,6 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 /// Size of an atomic write, in bytes.
 const SECTOR: usize = 512;
 
+/// Size of a page of the database, in bytes.
+const PAGE: usize = 4_096;
+
 /// The space that [`Medium::release_space`] frees, as in a real directory.
 const RESERVE_BYTES: usize = 1 << 20;
 
@@ -72,7 +75,8 @@ struct FileState {
 /// The I/O on a disk since its creation.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Traffic {
-    pub(crate) bytes_read: usize,
+    /// Number of reads of at least one page. Each commit makes smaller ones, to detect an overwritten file.
+    pub(crate) page_reads: usize,
     pub(crate) bytes_written: usize,
     pub(crate) syncs: usize,
 }
@@ -271,7 +275,7 @@ impl StorageBackend for FaultyFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let mut state = self.disk.state();
-        state.traffic.bytes_read += out.len();
+        state.traffic.page_reads += usize::from(out.len() >= PAGE);
         let offset = offset as usize;
         let bytes = state.files[self.index()].content.get(offset..offset + out.len());
         out.copy_from_slice(bytes.ok_or(io::Error::from(ErrorKind::UnexpectedEof))?);

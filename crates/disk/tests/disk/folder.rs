@@ -1,7 +1,9 @@
 //! Tests on real directories: locking, ownership, permissions and damaged files.
 
 use crate::support::{address, open, read, set};
-use rumormill_disk::{CommitError, FileKind, LockedDirectory, Medium, OpenError, StorageBackend};
+#[cfg(unix)]
+use rumormill_disk::{CommitError, Opened};
+use rumormill_disk::{FileKind, LockedDirectory, Medium, OpenError, StorageBackend};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,6 +28,16 @@ fn snapshot(path: &Path, name: &str) -> PathBuf {
         fs::copy(path.join(file), snapshot.join(file)).expect("copy the file");
     }
     snapshot
+}
+
+/// Commits no change, and then the whole store if the state file was lost.
+#[cfg(unix)]
+fn commit_after_loss(opened: &mut Opened<LockedDirectory>) {
+    if let Err(error) = opened.disk.commit(Vec::new(), &[]) {
+        assert!(matches!(error, CommitError::Lost(_)), "{error}");
+        opened.store.forget_saved();
+        opened.disk.commit(opened.store.save(), &[]).expect("a new file");
+    }
 }
 
 #[test]
@@ -119,11 +131,7 @@ fn commit_without_changes_restores_a_removed_file() {
             opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
         }
         fs::remove_file(path.join(name)).expect("the file exists");
-        if let Err(error) = opened.disk.commit(Vec::new(), &[]) {
-            assert!(matches!(error, CommitError::Lost(_)), "{error}");
-            opened.store.forget_saved();
-            opened.disk.commit(opened.store.save(), &[]).expect("a new file");
-        }
+        commit_after_loss(&mut opened);
         let opened = open(take(&snapshot(&path, "idle-snapshot")), "a", 2).expect("open the directory");
         assert_eq!((opened.store.len(), opened.set_aside), (2, None), "{name}");
     }
@@ -146,12 +154,37 @@ fn foreign_file_stops_all_commits_until_it_is_removed() {
         assert_eq!(fs::read(path.join(name)).expect("the file exists"), b"foreign");
 
         fs::remove_file(path.join(name)).expect("the file exists");
-        if opened.disk.commit(Vec::new(), &[]).is_err() {
-            opened.store.forget_saved();
-            opened.disk.commit(opened.store.save(), &[]).expect("a new file");
-        }
+        commit_after_loss(&mut opened);
         drop(opened);
         assert_eq!(open(take(&path), "a", 2).expect("open the directory").store.len(), 2, "{name}");
+    }
+}
+
+/// `cp` writes into the node's own files.
+#[cfg(unix)]
+#[test]
+fn copy_that_is_written_over_the_files_loses_no_commit() {
+    let name_lists = [&["state.redb", "state.wal"][..], &["state.redb"], &["state.wal"]];
+    for (names, is_checkpointed) in name_lists.into_iter().flat_map(|names| [(names, false), (names, true)]) {
+        let path = place("overwritten");
+        let mut opened = open(take(&path), "a", 1).expect("a new directory");
+        set(&mut opened.store, "old", 1);
+        opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
+        let copy = snapshot(&path, "overwritten-copy");
+        if is_checkpointed {
+            opened.disk.request_checkpoint();
+        }
+        for key in ["new", "newer"] {
+            set(&mut opened.store, key, 1);
+            opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
+        }
+        for name in names {
+            fs::copy(copy.join(name), path.join(name)).expect("copy the file");
+        }
+        commit_after_loss(&mut opened);
+        let opened =
+            open(take(&snapshot(&path, "overwritten-snapshot")), "a", 2).expect("open the directory");
+        assert_eq!((opened.store.len(), opened.set_aside), (3, None), "{names:?}, {is_checkpointed}");
     }
 }
 

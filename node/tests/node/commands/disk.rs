@@ -257,6 +257,27 @@ async fn idle_or_stopping_node_rewrites_a_removed_store() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn removed_directory_is_rewritten_with_its_instances_history_and_loss() {
+    let data = data_directory("removed-whole");
+    std::fs::create_dir_all(&data).expect("create the directory");
+    std::fs::write(data.join("lost-writes"), "").expect("write the file");
+    let mut node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
+    node.request(&["service", "add", "db"]);
+    node.request(&["set", "k", "first-value"]);
+    node.request(&["set", "k", "second-value"]);
+    std::fs::rename(&data, data_directory("removed-whole-away")).expect("move the directory");
+    node.request(&["set", "other", "1"]);
+    assert!(node.running.stop().expect("the node stops").success());
+
+    assert!(data.join("lost-writes").exists());
+    for (file, text) in [("instances.json", "\"db\""), ("history.log", "first-value")] {
+        let bytes = std::fs::read(data.join(file)).expect("the file exists");
+        assert!(String::from_utf8_lossy(&bytes).contains(text), "{file}");
+    }
+}
+
 /// A volume that is mounted late hides the node's files, and shows those of its previous run.
 #[cfg(unix)]
 #[test]
