@@ -73,7 +73,9 @@ pub trait Medium {
         &self,
         kind: FileKind,
         fill: impl FnOnce(Self::File) -> Result<T, E>,
-    ) -> Result<T, E>;
+    ) -> Result<T, E>
+    where
+        Self: Sized;
 
     /// Quarantines a damaged file and returns its new name. The next [`open`](Self::open) creates a new file.
     fn set_aside(&self, kind: FileKind) -> io::Result<String>;
