@@ -208,6 +208,13 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
     assert_eq!(node.request(&["get", "colour"])["value"], "blue");
 }
 
+/// Removes the directory of a running node, which could otherwise rewrite its first files before the last are gone.
+fn remove_in_one_step(directory: &std::path::Path) {
+    let moved = directory.with_extension("removed");
+    let _ = std::fs::remove_dir_all(&moved);
+    std::fs::rename(directory, &moved).expect("the directory exists");
+}
+
 /// The state file is removed while the node runs. Later durable writes must still reach the disk.
 #[test]
 fn removed_state_file_is_rewritten() {
@@ -223,7 +230,7 @@ fn removed_state_file_is_rewritten() {
     std::fs::remove_file(data.join("state.redb")).expect("the path exists");
     until("a durable write", || write("after").then_some(()));
     // hapostgres/pg_auto_failover #993: a cleanup job removes the whole directory.
-    std::fs::remove_dir_all(&data).expect("the path exists");
+    remove_in_one_step(&data);
     until("a durable write", || write("later").then_some(()));
     kill(node.running.0.id());
     drop(node);
@@ -245,7 +252,7 @@ async fn idle_or_stopping_node_rewrites_a_removed_store() {
         let start = || plain_node().name("a").data_dir(&data).history_bytes_max(0).start();
         let node = start().await.expect("the node starts");
         node.set("k", 1).await.expect("set");
-        std::fs::remove_dir_all(&data).expect("the path exists");
+        remove_in_one_step(&data);
         if !stops_at_once {
             let has_store = async || data.join("state.redb").exists().then_some(());
             crate::support::until("a new state file", has_store).await;
@@ -267,7 +274,7 @@ fn removed_directory_is_rewritten_with_its_instances_history_and_loss() {
     node.request(&["service", "add", "db"]);
     node.request(&["set", "k", "first-value"]);
     node.request(&["set", "k", "second-value"]);
-    std::fs::rename(&data, data_directory("removed-whole-away")).expect("move the directory");
+    remove_in_one_step(&data);
     node.request(&["set", "other", "1"]);
     assert!(node.running.stop().expect("the node stops").success());
 
