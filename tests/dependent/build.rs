@@ -22,7 +22,7 @@ fn main() {
         modules.extend(programs.into_iter().map(|program| program + RUN_MAIN));
     }
     // These are only compiled, because they run as the node's documentation tests.
-    let comments = doc_comments(&root.join("node/src")).replace("```no_run", "```");
+    let comments = doc_comments(&root.join("node/src"));
     modules.extend(rust_files(&comments).iter().map(|example| as_function(example)));
 
     let mut source = String::new();
@@ -42,7 +42,7 @@ fn read(path: &Path) -> String {
 fn rust_files(markdown: &str) -> Vec<String> {
     let mut files: Vec<String> = Vec::new();
     for block in markdown.split("```").skip(1).step_by(2) {
-        let Some(("" | "rust" | "rust,no_run", code)) = block.split_once('\n') else { continue };
+        let Some(("" | "no_run" | "rust" | "rust,no_run", code)) = block.split_once('\n') else { continue };
         match files.last_mut() {
             Some(file) if code.starts_with("#[cfg(test)]") => file.push_str(code),
             _ => files.push(code.to_owned()),
@@ -63,12 +63,19 @@ fn doc_comments(directory: &Path) -> String {
         if path.is_dir() && !path.ends_with("bin") {
             comments += &doc_comments(&path);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
-            for line in read(&path).lines().map(str::trim_start) {
-                if let Some(text) = line.strip_prefix("///").or_else(|| line.strip_prefix("//!")) {
-                    comments += text.strip_prefix(' ').unwrap_or(text);
-                    comments.push('\n');
-                }
-            }
+            comments += &comment_text(&read(&path));
+        }
+    }
+    comments
+}
+
+/// Returns the text of the documentation comments in a source file.
+fn comment_text(source: &str) -> String {
+    let mut comments = String::new();
+    for line in source.lines().map(str::trim_start) {
+        if let Some(text) = line.strip_prefix("///").or_else(|| line.strip_prefix("//!")) {
+            comments += text.strip_prefix(' ').unwrap_or(text);
+            comments.push('\n');
         }
     }
     comments
@@ -78,4 +85,21 @@ fn doc_comments(directory: &Path) -> String {
 fn as_function(example: &str) -> String {
     let lines: Vec<&str> = example.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).collect();
     format!("fn example() -> impl std::process::Termination {{\n{}\n}}\n", lines.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn test_block_continues_the_previous_file() {
+        let page = "```rust\na\n```\n```sh\nb\n```\n```rust\n#[cfg(test)]\nc\n```\n```rust,no_run\nd\n```";
+        assert_eq!(rust_files(page), ["a\n#[cfg(test)]\nc\n", "d\n"]);
+    }
+
+    #[test]
+    fn examples_are_copied_without_their_prose() {
+        let source = "//! Text.\n//! ```\n//! a();\n//! ```\nfn f() {}\n    /// ```no_run\n    /// # b();\n    /// ```";
+        assert_eq!(rust_files(&comment_text(source)), ["a();\n", "# b();\n"]);
+    }
 }

@@ -11,3 +11,8 @@
 )]
 
 include!(concat!(env!("OUT_DIR"), "/examples.rs"));
+
+// Cargo does not run the tests of a build script.
+#[cfg(test)]
+#[path = "../build.rs"]
+mod build_script;
