@@ -179,7 +179,9 @@ pub use merge::Merge;
 pub use state::hlc::Hlc;
 pub use state::text::Text;
 pub use state::version::VersionVector;
-pub use state::{Comparison, DecodeError, InvalidDelta, Merged, Part, State, Version, WriteId};
+pub use state::{
+    Change, Comparison, DecodeError, InvalidDelta, Merged, Part, Progress, State, Version, WriteId,
+};
 pub use store::{Kind, Store, Value};
 pub use transport::limiter::Limiter;
 pub use wire::{Cause, CloseCode, Codec, MessageKind};

@@ -31,7 +31,10 @@ impl<S: State> Engine<S> {
     }
 
     pub(super) fn has_deficit(&self) -> bool {
-        self.state.extras().is_some_and(|extras| extras.has_deficit())
+        match self.state.extras() {
+            Some(extras) => extras.has_deficit(),
+            None => self.first_sync.has_unfinished_transfer(),
+        }
     }
 
     pub(super) fn uses_notes(&self) -> bool {

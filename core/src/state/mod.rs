@@ -198,7 +198,7 @@ pub struct Merged<D> {
     pub repaired: Vec<WriteId>,
     /// The keys whose visible values changed, in the order of the changes.
     pub changes: Vec<Change>,
-    /// Set if the peer has more data. Send it this state's digest to fetch the next batch.
+    /// Set if the peer has more data than this delta. The engine then fetches the next batch, and its first sync continues.
     pub more: Option<Progress>,
     /// The number of received writes whose timestamps were more than [`hlc::AHEAD_MAX`] in the future.
     pub ahead: u32,
@@ -269,7 +269,7 @@ pub trait State: Sized {
     /// If the delta contained anything new, return that in [`Merged::news`], with the IDs of its writes. The engine forwards
     /// nothing else, so without it a write stops after one hop and waits for anti-entropy. For a delta that changes nothing, return
     /// [`Merged::default`], or it could circulate forever. The other fields of [`Merged`] are optional. Each entry of
-    /// [`Merged::changes`] becomes an event, so a state without keys can report its changes under one constant key.
+    /// [`Merged::changes`] becomes an [event of the engine](crate::Event::Changed). A `Replica` reports only that something has changed.
     ///
     /// A delta can also be lost. If a write arrives before an earlier one of the same writer, the digest must not claim both, or
     /// anti-entropy never delivers the earlier one. The simplest remedy is to ignore the early write, which anti-entropy sends again.

@@ -6,7 +6,8 @@
 //! 2. If it has heard from a synced peer, it has compared with a synced peer. Two nodes that have both just
 //!    started therefore cannot confirm each other while a node with data is slow to respond.
 //! 3. Its store has no deficit. The first batch from each source sets a target: the source's causal context,
-//!    plus the source's own deficit. Matching a partial peer therefore never satisfies the target.
+//!    plus the source's own deficit. Matching a partial peer therefore never satisfies the target. Any other state has no
+//!    such target, and has a deficit until the last batch of its transfer.
 //! 4. It has the service instances of the active members that its peers knew at the handshake.
 //! 5. If it has lost writes, it has compared with a synced peer that has data.
 //!
@@ -136,6 +137,15 @@ enum ComparedPeerKind {
     Staying,
 }
 
+/// A transfer whose last batch has not arrived, for a state that cannot describe its own deficit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum UnfinishedTransfer {
+    /// Only this peer can end the transfer, because any other may have even less data.
+    From(NodeId),
+    /// The link to the source was lost, and the source may have restarted empty. Any synced peer can end the transfer.
+    Interrupted,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct FirstSync {
     status: SyncStatus,
@@ -162,6 +172,7 @@ pub(crate) struct FirstSync {
     /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
     had_data_after_comparison: bool,
     source_peers: Vec<NodeId>,
+    unfinished_transfer: Option<UnfinishedTransfer>,
 }
 
 impl FirstSync {
@@ -190,6 +201,7 @@ impl FirstSync {
             has_synced_source: false,
             had_data_after_comparison: false,
             source_peers: Vec::new(),
+            unfinished_transfer: None,
         }
     }
 
@@ -271,6 +283,8 @@ impl FirstSync {
             SyncFlag::AWAITING_SEED
         } else if self.has_lost_writes && !has_deficit {
             SyncFlag::LOST
+        } else if self.unfinished_transfer == Some(UnfinishedTransfer::Interrupted) {
+            SyncFlag::PARTIAL
         } else if self.awaits_synced_peer() {
             SyncFlag::WAITING
         } else if has_deficit {
@@ -310,6 +324,10 @@ impl FirstSync {
 
     /// Records that the store, which has seen `writes` writes, contains everything that the peer has.
     pub(crate) fn on_caught_up_with_peer(&mut self, peer: SyncPeer<'_>, writes: u64) {
+        self.unfinished_transfer.take_if(|transfer| match transfer {
+            UnfinishedTransfer::From(source) => source == peer.id,
+            UnfinishedTransfer::Interrupted => peer.first_sync_flag == SyncFlag::SYNCED,
+        });
         // An equal store does not prove completeness if the peer is itself missing data. The peer reports
         // what it is missing only in the first batch of a transfer.
         if peer.first_sync_flag != SyncFlag::PARTIAL {
@@ -365,6 +383,42 @@ impl FirstSync {
         }
     }
 
+    /// Like [`on_batch`](Self::on_batch), for a state that cannot describe its own deficit.
+    pub(crate) fn on_plain_batch(
+        &mut self,
+        peer: SyncPeer<'_>,
+        more: Option<Progress>,
+        writes: u64,
+        now: Instant,
+    ) {
+        self.status.source.get_or_insert_with(|| peer.id.clone());
+        if more.is_none() {
+            return self.on_caught_up_with_peer(peer, writes);
+        }
+        self.status.progressed_at = Some(now);
+        self.status.progress = more;
+        // A peer that is itself missing data must not take the place of one that has it.
+        let is_whole = matches!(peer.first_sync_flag, SyncFlag::SYNCED | SyncFlag::STARTING);
+        if is_whole || self.unfinished_transfer.is_none() {
+            self.unfinished_transfer = Some(UnfinishedTransfer::From(peer.id.clone()));
+        }
+    }
+
+    /// Prolongs the wait for a synced peer, because a peer lacks data that it cannot describe.
+    pub(crate) fn on_undescribed_deficit(&mut self, now: Instant) {
+        self.synced_peer_possible_at = now;
+    }
+
+    pub(crate) fn has_unfinished_transfer(&self) -> bool {
+        self.unfinished_transfer.is_some()
+    }
+
+    pub(crate) fn on_peer_lost(&mut self, peer: &NodeId) {
+        if matches!(&self.unfinished_transfer, Some(UnfinishedTransfer::From(source)) if source == peer) {
+            self.unfinished_transfer = Some(UnfinishedTransfer::Interrupted);
+        }
+    }
+
     /// Declares the store complete, although data is missing.
     pub(crate) fn accept_incomplete_store(&mut self) {
         // A node that has only waited for its seeds still follows their first transfer to its end.
@@ -373,6 +427,7 @@ impl FirstSync {
             self.has_synced_source = true;
             self.had_data_after_comparison = true;
         }
+        self.unfinished_transfer = None;
         self.has_lost_writes = false;
         self.has_synchronised = true;
         self.status.state = SyncState::Synced;

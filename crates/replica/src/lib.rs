@@ -16,7 +16,6 @@
 //! first.try_write(|text, now| text.set("hello", now).map(|merged| ((), merged))).await??;
 //! second.wait_for(|text| text.value() == "hello").await?;
 //!
-//! second.leave().await?;
 //! second.shutdown().await;
 //! # Ok(())
 //! # }
@@ -33,7 +32,7 @@
 //! | Wait | [`wait_for`](Replica::wait_for), [`changes`](Replica::changes), [`synced`](Replica::synced) |
 //! | List and follow the members | [`members`](Replica::members), [`member_events`](Replica::member_events) |
 //! | Keep the state across restarts | [`save`](Replica::save), [`restore`](ReplicaBuilder::restore) |
-//! | Stop | [`leave`](Replica::leave), then [`shutdown`](Replica::shutdown) |
+//! | Stop | [`shutdown`](Replica::shutdown), after [`leave`](Replica::leave) if no write may be lost |
 //! | Test under partitions and crashes | The module `testing`, with the feature of that name |
 //! | Watch it in a browser | `Replica::dashboard_url`, with the feature `dashboard` |
 //!
@@ -82,6 +81,6 @@ pub use rumormill_core::{
 };
 /// The types for implementing [`State`]. `Duration` and `Instant` are the engine's, and not those of `std`.
 pub use rumormill_core::{
-    Comparison, DecodeError, Duration, Hlc, Instant, InvalidDelta, Merged, Part, State, StateHash, Text,
-    Version, VersionVector, WriteId, Writer, hash,
+    Change, Comparison, DecodeError, Duration, Hlc, Instant, InvalidDelta, Merged, Part, Progress, State,
+    StateHash, Text, Version, VersionVector, WriteId, Writer, hash, state::key,
 };

@@ -150,9 +150,19 @@ impl NodeHandle {
 
     /// Stops the node, closes its links and releases its ports.
     ///
-    /// Call [`NodeHandle::leave`] first for a graceful exit. Otherwise peers mark the node as down and keep
-    /// trying to reconnect.
+    /// A node without a data directory first [leaves](NodeHandle::leave), and logs a warning if no peer has confirmed its writes. One
+    /// with a directory saves them. Unless that node has left, its peers mark it as down and keep trying to reconnect.
     pub async fn shutdown(&self) {
+        // A leaf has only copies of its hub's keys.
+        if self.0.disk.is_none() && !self.is_leaf() {
+            self.0.rate_limits.publish_all(&self.0.caller).await;
+            self.0.caller.hand_off().await;
+        }
+        self.shutdown_now().await;
+    }
+
+    /// Like [`NodeHandle::shutdown`], but never waits for a peer. A node without a data directory loses the writes that it has not sent.
+    pub async fn shutdown_now(&self) {
         self.0.rate_limits.publish_all(&self.0.caller).await;
         if let Some(disk) = &self.0.disk {
             disk.commit_before_shutdown().await;

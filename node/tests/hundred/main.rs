@@ -82,7 +82,7 @@ impl Cluster {
 
     async fn shutdown(self) {
         for node in self.nodes {
-            node.shutdown().await;
+            node.shutdown_now().await;
         }
     }
 }
@@ -249,7 +249,7 @@ async fn simultaneous_failures_are_detected_without_losing_writes() {
     // Partition them first, so that peers cannot detect the failure from closed connections.
     cluster.faults.cut(&ids(&dead), &cluster.ids());
     for node in &dead {
-        node.shutdown().await;
+        node.shutdown_now().await;
     }
     wait_for_members(&cluster.nodes, &cluster.ids()).await;
     let counts = load.stop().await;

@@ -144,7 +144,7 @@ async fn local_member_origin_is_allowed_until_the_member_is_removed() {
     let socket = Client::try_connect(&nodes[1], "/observe", OBSERVE_SUBPROTOCOL, &headers).await;
     socket.expect("a member's dashboard is admitted").next().await;
 
-    nodes[0].shutdown().await;
+    nodes[0].shutdown_now().await;
     holds(&nodes[1], nodes[0].id(), Status::Down).await;
     let answer = request(&nodes[1], "GET", "/api/v1/keys/k", &headers, "").await;
     assert_eq!(answer.status, 200, "a page outlives its node");

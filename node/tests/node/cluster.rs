@@ -80,7 +80,7 @@ async fn stopped_node_is_down_and_alive_again_after_restart() {
     let gone = nodes.pop().expect("three nodes");
     let id = gone.id().clone();
     let address = gone.local_addr();
-    gone.shutdown().await;
+    gone.shutdown_now().await;
     assert!(gone.status().await.is_err(), "a stopped node returns an error");
     for node in &nodes {
         holds(node, &id, Status::Down).await;
@@ -254,7 +254,7 @@ async fn slow_watcher_skips_to_the_latest_value() {
     assert!(seen < 1_000, "a slow watcher skips outdated values, but it saw {seen}");
     assert_eq!(last.from, None, "written at the watched node");
 
-    nodes[1].shutdown().await;
+    nodes[1].shutdown_now().await;
     assert_eq!(timeout(LIMIT, watch.next()).await.expect("in time"), None, "the stream ends with the node");
 }
 
@@ -292,7 +292,7 @@ async fn services_replicate_and_go_down_with_their_node() {
     assert_eq!((&service["address"], &service["tags"]["version"]), (&json!("127.0.0.1"), &json!("2")));
     nodes[1].publish(Service::new("http")).await.expect("a service");
     sees(0, Health::Up, "").await;
-    nodes[1].shutdown().await;
+    nodes[1].shutdown_now().await;
     sees(0, Health::Down, "").await;
 
     for (body, part) in [
@@ -326,7 +326,7 @@ async fn partition_heals_after_forget_ms_without_a_live_seed() {
     let mut nodes = cluster(3, |builder| builder.faults(faults.clone()).tuning(tuning)).await;
     let seed = nodes.remove(0);
     seed.leave().await.expect("leave");
-    seed.shutdown().await;
+    seed.shutdown_now().await;
 
     faults.cut(&[nodes[0].id().clone()], &[nodes[1].id().clone()]);
     for node in &nodes {

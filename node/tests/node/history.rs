@@ -131,7 +131,7 @@ async fn purge_reaches_a_node_that_returns_and_removes_the_value_from_its_file()
         nodes[0].set("password", value).await.expect("set");
         all_read(&nodes, "password", &json!(value)).await;
     }
-    nodes[1].shutdown().await;
+    nodes[1].shutdown_now().await;
     assert!(is_on_disk("b"));
     assert_eq!(nodes[0].purge_history("password").await.expect("the purge succeeds").purged, 1);
     assert!(!is_on_disk("a"));
@@ -148,7 +148,7 @@ async fn damaged_history_file_does_not_affect_the_store() {
     node.set("k", 1).await.expect("set");
     let request = rollback_to_now(&node, "").await;
     node.set("k", 2).await.expect("set");
-    node.shutdown().await;
+    node.shutdown_now().await;
     fs::write(directory.join("a/history.log"), "not a history").expect("write the file");
     let node = start("a", &directory, None).await;
     assert_eq!(versions(&node, "k").await, [("2".to_owned(), VersionState::Current)]);

@@ -358,7 +358,7 @@ async fn write_waits_for_requested_acks() {
     let added = request(&nodes[0], "POST", "/api/v1/counters/c?acks=1", &[], "{}").await;
     assert_eq!((added.status, added.headers["rumormill-acks"].as_str()), (200, "1"));
 
-    nodes[2].shutdown().await;
+    nodes[2].shutdown_now().await;
     let few = put("/api/v1/keys/k2?acks=2").await;
     assert_eq!((few.status, few.headers["rumormill-acks"].as_str()), (202, "1"), "{few:?}");
     assert_eq!(few.json()["value"], 1);

@@ -117,7 +117,7 @@ async fn catalog_is_shared_until_an_instance_or_a_member_changes() {
     node.set_tags([("zone".into(), "a".into())].into()).await.expect("set tags");
     assert_eq!(timeout(LIMIT, changes.next()).await, Ok(Some(())));
     assert_eq!(node.catalog().await.expect("running").members[0].tags["zone"], "a");
-    node.shutdown().await;
+    node.shutdown_now().await;
     assert_eq!(timeout(LIMIT, changes.next()).await, Ok(None));
 }
 
@@ -138,7 +138,7 @@ async fn persistent_instances_are_restored_before_the_first_call() {
     first.register(saved.clone()).await.expect("register");
     first.set_maintenance("shop:1", Some("upgrade")).await.expect("start maintenance");
     first.set_health("shop:1", Health::Degraded, "cold").await.expect("set health");
-    first.shutdown().await;
+    first.shutdown_now().await;
 
     let second = start().await;
     saved.maintenance = Some("upgrade".into());
@@ -146,7 +146,7 @@ async fn persistent_instances_are_restored_before_the_first_call() {
     assert_eq!(second.local_instances().await, Ok(vec![saved.clone()]));
     assert_eq!(second.local_instance_by_check("ttl").await, Ok(Some(saved)));
     assert_eq!(second.keys("").await, Ok(Vec::new()));
-    second.shutdown().await;
+    second.shutdown_now().await;
 
     std::fs::write(directory.join("instances.json"), "{\"format\":1,\"inst").expect("write");
     let third = start().await;

@@ -55,9 +55,9 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
         list.expect("the peer reads").flatten().map(|list| list.owners)
     };
     assert_eq!(next().await.as_deref(), Some(&order[..1]));
-    first.shutdown().await;
+    first.shutdown_now().await;
     assert_eq!(next().await.as_deref(), Some(&order[1..2]));
-    last.shutdown().await;
+    last.shutdown_now().await;
     assert_eq!(next().await, None);
 }
 

@@ -275,7 +275,7 @@ async fn watch_streams_changes() {
     nodes[0].delete("app/x").await.expect("delete");
     let change = next_event(&mut changes).await;
     assert_eq!((change.key.as_str(), change.kind, change.entry), ("app/x", Kind::Register, None));
-    nodes[1].shutdown().await;
+    nodes[1].shutdown_now().await;
     let end = timeout(LIMIT, changes.next()).await.expect("in time");
     assert!(end.is_ok_and(|change| change.is_none()), "the stream ends with the node");
 }

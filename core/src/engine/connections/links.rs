@@ -289,6 +289,7 @@ impl<S: State> Engine<S> {
     fn on_peer_lost(&mut self, peer: &NodeId, expected: bool) {
         // This applies even if another link remains, because a request may have been lost with this one.
         self.repairs.on_peer_lost(peer);
+        self.first_sync.on_peer_lost(peer);
         if !self.membership.list().is_active(peer) || !self.lifecycle.is_running() {
             return;
         }

@@ -6,7 +6,7 @@ use crate::engine::event::Event;
 use crate::hash::StateHash;
 use crate::id::{NodeId, Writer};
 use crate::membership::member::Status;
-use crate::state::{Batch, Comparison, InvalidDelta, Merged, State};
+use crate::state::{Comparison, InvalidDelta, Merged, State};
 use crate::sync::{Hashes, PendingDelta};
 use crate::time::Instant;
 use crate::wire::{Cause, CloseCode, CloseReason, Extensions, Message, SyncFlag};
@@ -253,16 +253,14 @@ impl<S: State> Engine<S> {
         let Some(peer) = self.to_first_sync_peer(from, extensions.first_sync_flag) else {
             return self.merge(delta, from, now);
         };
+        let Some(extras) = self.state.extras_mut() else {
+            let merged = self.merge(delta, from, now)?;
+            self.first_sync.on_plain_batch(peer, merged.more, self.state.version().writes, now);
+            return Ok(merged);
+        };
         let adopt =
             self.first_sync.must_obtain_writes_of(peer).then_some(&extensions.encoded_missing_writes[..]);
-        let result = match self.state.extras_mut() {
-            Some(extras) => extras.merge_batch(delta, adopt, now),
-            None => self
-                .state
-                .merge(delta, None, now)
-                .map(|merged| (merged, Batch { is_first: true, is_progress: false })),
-        };
-        let (merged, batch) = result.map_err(invalid_delta_refusal)?;
+        let (merged, batch) = extras.merge_batch(delta, adopt, now).map_err(invalid_delta_refusal)?;
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
             // The repair began with another peer, so the current peer has not supplied the earlier keys.

@@ -185,6 +185,9 @@ impl<S: State> Engine<S> {
         if flag == SyncFlag::LOST {
             self.first_sync.on_loss_of_peer(self.state.version().writes);
         }
+        if flag == SyncFlag::PARTIAL && self.state.extras().is_none() {
+            self.first_sync.on_undescribed_deficit(self.now);
+        }
         if !self.first_sync.may_await_seed() || flag == SyncFlag::AWAITING_SEED {
             return;
         }

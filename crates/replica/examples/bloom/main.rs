@@ -30,7 +30,8 @@ fn check_laws() {
 }
 
 async fn test_partition() -> Result<(), Box<dyn Error>> {
-    let cluster = Cluster::start(Bloom::new, NODE_COUNT).await;
+    let builder = Cluster::builder(Bloom::new).compare_contents(|filter| filter.contents().clone());
+    let cluster = builder.start(NODE_COUNT).await;
     cluster.partition(&[0, 1], &[2, 3, 4]);
     cluster.node(0).write(|filter, _now| filter.insert("left")).await?;
     cluster.node(4).write(|filter, _now| filter.insert("right")).await?;

@@ -5,6 +5,7 @@
 
 mod acceptor;
 mod dial_errors;
+mod handoff;
 mod links;
 mod logic;
 pub mod scheduling;
@@ -12,5 +13,6 @@ mod task;
 
 pub use acceptor::{AcceptedConnection, Acceptor};
 pub(crate) use dial_errors::DialErrors;
+pub(crate) use handoff::{LEAVE_MAX, LEAVE_POLL_INTERVAL};
 pub use logic::{ExitReason, Logic};
 pub use task::{Driver, DriverHandle, Environment};

@@ -4,7 +4,7 @@ use super::error::{LeaveError, SyncError, WriteError};
 use super::logic::{ReplicaLogic, SendState};
 use super::members::MemberEvents;
 use super::snapshot::Snapshot;
-use crate::driver::{Driver, DriverHandle, ExitReason};
+use crate::driver::{Driver, DriverHandle, ExitReason, LEAVE_MAX, LEAVE_POLL_INTERVAL};
 use crate::http::auth::authentication::Authenticator;
 use rumormill_api::stopped::Stopped;
 use rumormill_api::{MemberView, views};
@@ -24,12 +24,6 @@ const STARTUP_WAIT: Duration = Duration::from_secs(15);
 
 /// Time for which the other seeds can still accept a replica that one seed has rejected.
 const REJECTION_WAIT: Duration = Duration::from_secs(1);
-
-/// Time limit for handing the writes to a peer. It is half of the 10 s that service managers commonly allow for a shutdown.
-const LEAVE_MAX: rumormill_core::Duration = rumormill_core::Duration::from_secs(5);
-
-/// Interval at which a leaving replica is checked for having stayed.
-const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One copy of an application's state, which gossips with the others. Start one with [`Replica::builder`].
 ///
@@ -298,9 +292,17 @@ impl<S: SendState> Replica<S> {
         }
     }
 
-    /// Stops the replica, closes its links and releases its port. Its state is lost. Without a [`leave`](Self::leave) before, the peers mark
-    /// it as down.
+    /// Hands the state to a peer, leaves the cluster and stops, within about five seconds.
+    ///
+    /// If no peer confirms all writes, this logs a warning and stops anyway. [`leave`](Self::leave) fails instead.
     pub async fn shutdown(&self) {
+        self.driver.hand_off().await;
+        self.shutdown_now().await;
+    }
+
+    /// Stops the replica without a handoff, closes its links and releases its port. The writes that no peer has received are lost.
+    /// Unless the replica has left, its peers mark it as down.
+    pub async fn shutdown_now(&self) {
         self.driver.stop();
         self.driver.exited().await;
         self.shared.server_guard.closed().await;

@@ -1,5 +1,6 @@
 //! A test cluster of replicas.
 
+use super::convergence::Contents;
 use super::machines::{Machines, TestNode};
 use crate::driver::{DriverHandle, Logic};
 use crate::replica::{Replica, ReplicaBuilder, SendState};
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 type Configure<S> = Box<dyn Fn(usize, ReplicaBuilder<S>) -> ReplicaBuilder<S> + Send + Sync>;
+type ReadContents<S> = Arc<dyn Fn(&S) -> Box<dyn Contents> + Send + Sync>;
 
 /// Replicas that run in one process, on a simulated network. See the [module documentation](crate::testing).
 ///
@@ -25,6 +27,7 @@ pub struct Cluster<S: SendState> {
 pub struct ClusterBuilder<S> {
     create: Arc<dyn Fn(Writer) -> S + Send + Sync>,
     configure: Configure<S>,
+    read_contents: Option<ReadContents<S>>,
     seed: u64,
 }
 
@@ -42,6 +45,16 @@ impl<S: SendState> ClusterBuilder<S> {
         configure: impl Fn(usize, ReplicaBuilder<S>) -> ReplicaBuilder<S> + Send + Sync + 'static,
     ) -> Self {
         self.configure = Box::new(configure);
+        self
+    }
+
+    /// Makes [`converged`](Cluster::converged) also compare what `read` returns for each replica. A hash that covers only the IDs of the
+    /// writes cannot show a wrong merge.
+    pub fn compare_contents<V: PartialEq + Send + 'static>(
+        mut self,
+        read: impl Fn(&S) -> V + Send + Sync + 'static,
+    ) -> Self {
+        self.read_contents = Some(Arc::new(move |state| Box::new(read(state))));
         self
     }
 
@@ -71,7 +84,12 @@ impl<S: SendState> Cluster<S> {
 
     /// Returns a builder for a cluster with a random seed, or with other settings for its replicas.
     pub fn builder(create: impl Fn(Writer) -> S + Send + Sync + 'static) -> ClusterBuilder<S> {
-        ClusterBuilder { create: Arc::new(create), configure: Box::new(|_, builder| builder), seed: 0 }
+        ClusterBuilder {
+            create: Arc::new(create),
+            configure: Box::new(|_, builder| builder),
+            read_contents: None,
+            seed: 0,
+        }
     }
 
     /// Returns the handle of a replica's latest start.
@@ -130,14 +148,22 @@ impl<S: SendState> Cluster<S> {
         self.restart_with(index, Some(saved.into())).await
     }
 
-    /// Waits until all running replicas are synced, and have the same [hash](crate::State::version) and the same members.
+    /// Waits until all running replicas are synced, and have the same [hash](crate::State::version), the same members, and the same
+    /// [contents](ClusterBuilder::compare_contents) if the test reads them.
     ///
     /// During a partition, this waits until each side agrees, and has marked the other side as down.
     ///
     /// # Panics
-    /// Panics with a remaining difference after ten minutes on tokio's clock, for example if the state's merge is wrong.
+    /// Panics with a remaining difference after ten minutes on tokio's clock.
     pub async fn converged(&self) {
-        self.machines.converged().await;
+        let read_contents = |node: Replica<S>| {
+            let read = self.settings.read_contents.clone();
+            async move {
+                let read = read?;
+                node.peek(move |state| read(state)).await.ok()
+            }
+        };
+        self.machines.converged_with(read_contents).await;
     }
 
     async fn restart_with(&self, index: usize, saved: Option<Vec<u8>>) -> Replica<S> {

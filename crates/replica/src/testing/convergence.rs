@@ -4,7 +4,19 @@ use crate::driver::{DriverHandle, Logic};
 use rumormill_api::InstanceView;
 use rumormill_core::hash::StateHash;
 use rumormill_core::{NodeId, State, Status, Tags};
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The part of a state that a test compares in addition to its hash.
+pub(super) trait Contents: Any + Send {
+    fn equals(&self, other: &dyn Contents) -> bool;
+}
+
+impl<T: PartialEq + Send + 'static> Contents for T {
+    fn equals(&self, other: &dyn Contents) -> bool {
+        (other as &dyn Any).downcast_ref() == Some(self)
+    }
+}
 
 /// The state of one node that the convergence check compares.
 pub(super) struct View {
@@ -12,6 +24,7 @@ pub(super) struct View {
     is_ready: bool,
     store_hash: StateHash,
     is_store: bool,
+    pub(super) contents: Option<Box<dyn Contents>>,
     /// The members that are not down and have not left.
     active_members: BTreeMap<NodeId, (Status, Tags)>,
     /// The instances on those members.
@@ -31,6 +44,7 @@ pub(super) async fn read_view<L: Logic>(node: &DriverHandle<L>) -> Option<View> 
             id: engine.id().clone(),
             is_ready: engine.sync_status().is_ready,
             is_store: engine.config().state_kind.is_none(),
+            contents: None,
             store_hash: engine.state().version().hash,
             active_members: members
                 .map(|member| {
@@ -85,6 +99,14 @@ fn find_difference_in_group(group: &[View]) -> Option<String> {
             } else {
                 format!("the state of {id} differs from that of {first}")
             });
+        }
+        if let (Some(contents), Some(expected)) = (&view.contents, &first.contents)
+            && !(**contents).equals(&**expected)
+        {
+            return Some(format!(
+                "the contents of {id} differ from those of {}, although their hashes are equal; check `merge` and `version`",
+                first.id
+            ));
         }
         if view.active_members != first.active_members || view.instances != first.instances {
             return Some(format!("the tags or services of {id} differ from those of {}", first.id));

@@ -1,6 +1,6 @@
 //! Starts and stops the machines of any test cluster, and applies its faults.
 
-use super::convergence::{find_difference, read_view};
+use super::convergence::{Contents, find_difference, read_view};
 use super::link;
 use super::network::{Host, Listener, NODES_MAX, Network, Process, socket_address};
 use crate::clock::Clock;
@@ -9,6 +9,7 @@ use crate::driver::{DriverHandle, Environment, Logic};
 use futures_util::FutureExt;
 use rumormill_core::hash;
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -149,10 +150,18 @@ impl<N: TestNode> Machines<N> {
     }
 
     pub async fn converged(&self) {
+        self.converged_with(|_| ready(None)).await;
+    }
+
+    /// Also compares the contents that `read` returns.
+    pub(super) async fn converged_with<F>(&self, read: impl Fn(N) -> F)
+    where
+        F: Future<Output = Option<Box<dyn Contents>>>,
+    {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         let mut was_converged = false;
         loop {
-            match self.find_difference().await {
+            match self.find_difference(&read).await {
                 None if was_converged => return,
                 None => was_converged = true,
                 Some(difference) => {
@@ -168,10 +177,14 @@ impl<N: TestNode> Machines<N> {
         }
     }
 
-    async fn find_difference(&self) -> Option<String> {
+    async fn find_difference<F>(&self, read: impl Fn(N) -> F) -> Option<String>
+    where
+        F: Future<Output = Option<Box<dyn Contents>>>,
+    {
         let mut views = BTreeMap::new();
-        for (index, node) in self.nodes().iter().enumerate() {
-            if let Some(view) = read_view(node.driver()).await {
+        for (index, node) in self.nodes().into_iter().enumerate() {
+            if let Some(mut view) = read_view(node.driver()).await {
+                view.contents = read(node).await;
                 views.insert(index, view);
             }
         }

@@ -103,13 +103,13 @@ async fn observer_reads_other_members_and_cannot_write() {
         request(&mut socket, set).await["refused"],
         "this node has no store, and its dashboard is read-only"
     );
-    b.shutdown().await;
+    b.shutdown_now().await;
     assert!(
         request(&mut socket, sample("b")).await["refused"]
             .as_str()
             .unwrap()
             .starts_with("failed to read b: ")
     );
-    a.shutdown().await;
+    a.shutdown_now().await;
     assert_eq!(receive(&mut socket, "goodbye").await["node"], "a");
 }

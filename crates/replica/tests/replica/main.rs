@@ -3,4 +3,5 @@
 mod counter;
 mod dashboard;
 mod in_memory;
+mod large_state;
 mod sockets;

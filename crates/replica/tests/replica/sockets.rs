@@ -24,7 +24,7 @@ async fn replica_restarts_on_its_port_from_its_saved_state() {
     let b = start_with_data(builder("b").join(a.url())).await;
     wait_for_sum(&b, 2).await;
     let saved = b.save().await.unwrap();
-    b.shutdown().await;
+    b.shutdown_now().await;
     a.write(Counter::increment).await.unwrap();
 
     let b =
@@ -95,7 +95,7 @@ async fn frame_that_does_not_decode_closes_only_its_link() {
         }
     })
     .await;
-    impostor.shutdown().await;
+    impostor.shutdown_now().await;
     wait_for_sum(&builder("b").join(a.url()).start().await.unwrap(), 1).await;
 }
 
@@ -181,7 +181,7 @@ async fn clusters_that_both_have_data_merge_only_on_request() {
     let a = start_with_data(builder("a")).await;
     let lone = start_with_data(builder("b")).await;
     let saved = lone.save().await.unwrap();
-    lone.shutdown().await;
+    lone.shutdown_now().await;
 
     let b = builder("b").restore(saved.clone()).join(a.url()).start().await.unwrap();
     let reason = rejection(within_limit(b.synced()).await.unwrap_err());
@@ -190,7 +190,7 @@ async fn clusters_that_both_have_data_merge_only_on_request() {
         "{reason}"
     );
     assert_eq!((a.peek(Counter::sum).await, b.peek(Counter::sum).await), (Ok(1), Ok(1)));
-    b.shutdown().await;
+    b.shutdown_now().await;
 
     let b = builder("b").restore(saved).merge_with(a.url()).start().await.unwrap();
     wait_for_sum(&a, 2).await;
@@ -222,7 +222,7 @@ async fn first_replica_that_restarts_empty_and_writes_rejoins_its_cluster() {
     let a = start_with_data(builder("a")).await;
     let b = builder("b").join(a.url()).start().await.unwrap();
     wait_for_sum(&b, 1).await;
-    a.shutdown().await;
+    a.shutdown_now().await;
     let a = start_with_data(builder("a").listen(a.local_addr().to_string())).await;
     wait_for_sum(&a, 2).await;
     wait_for_sum(&b, 2).await;

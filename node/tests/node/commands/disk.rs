@@ -16,10 +16,10 @@ async fn unnamed_node_takes_the_name_stored_in_its_data() {
     let builder = || plain_node().data_dir(&path);
     let node = builder().name("first").start().await.expect("an empty directory");
     node.set("k", 1).await.expect("a register");
-    node.shutdown().await;
+    node.shutdown_now().await;
     let node = builder().start().await.expect("its own data");
     assert_eq!((node.id().as_str(), node.get("k").await), ("first", Ok(Some(1.into()))));
-    node.shutdown().await;
+    node.shutdown_now().await;
     builder().name("second").start().await.expect_err("the data belongs to another node");
 }
 
@@ -260,7 +260,7 @@ async fn idle_or_stopping_node_rewrites_a_removed_store() {
         node.shutdown_checked().await.expect("the store is saved");
         let node = start().await.expect("the node starts");
         assert_eq!(node.get("k").await, Ok(Some(1.into())));
-        node.shutdown().await;
+        node.shutdown_now().await;
     }
 }
 

@@ -196,6 +196,6 @@ async fn paused_server_responds_only_after_the_pause_and_shutdown_releases_its_p
     agent.node.publish(rumormill_node::Service::new("web")).await.expect("a valid service");
     drop(pause);
     assert_eq!(early.await.expect("a response").json(), json!({ "web": [] }));
-    agent.node.shutdown().await;
+    agent.node.shutdown_now().await;
     assert!(TcpStream::connect(address).await.is_err());
 }

@@ -129,7 +129,7 @@ async fn failed_node_wakes_only_the_queries_of_its_services() {
         unrelated.push(agent.start_blocking_query(&format!("health/service/db?tag={number}")).await);
     }
     let query = agent.start_blocking_query(path).await;
-    other.node.shutdown().await;
+    other.node.shutdown_now().await;
     assert_eq!(query.await.expect("a response").json(), json!([]));
     // The node is suspected first, and then marked as down.
     assert!(agent.metric("wakeups_total").await <= 2);
@@ -181,7 +181,7 @@ async fn blocked_requests_receive_the_current_state_when_the_node_leaves_or_stop
     all_equal(&[a.node.clone(), b.node.clone()]).await;
     let queries = [a.start_blocking_query("kv/k?raw").await, b.start_blocking_query("kv/k?raw").await];
     a.node.leave().await.expect("the node is running");
-    b.node.shutdown().await;
+    b.node.shutdown_now().await;
     for response in join_all(queries).await {
         let response = response.expect("a response");
         assert_eq!((response.body.as_str(), index(&response) / STEP), ("v", 1));

@@ -139,7 +139,7 @@ async fn failed_node_is_critical_and_node_that_left_is_omitted() {
     a.wait_for_field("health/service/web?passing", "/Node/Node", json!(["a", "b", "c"])).await;
     c.node.leave().await.expect("the node is running");
     a.wait_for_field("agent/members", "/Status", json!([1, 1, 3])).await;
-    b.node.shutdown().await;
+    b.node.shutdown_now().await;
     a.wait_for_field("agent/members", "/Status", json!([1, 4, 3])).await;
     assert_eq!(column(&a.json("health/service/web?passing").await, "/Node/Node"), json!(["a"]));
     assert_eq!(

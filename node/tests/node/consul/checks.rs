@@ -145,7 +145,7 @@ async fn checks_addresses_and_maintenance_survive_a_restart() {
     agent.register(json!({ "Name": "web", "TaggedAddresses": addresses, "EnableTagOverride": true, "Checks": checks })).await;
     agent.put("agent/maintenance?enable=true", "").await;
     register_check(&agent, json!({ "Name": "short", "TTL": "1s", "Status": "passing" })).await;
-    agent.node.shutdown().await;
+    agent.node.shutdown_now().await;
     sleep(Duration::from_secs(1)).await;
 
     let agent = Agent::start(builder).await;
@@ -168,7 +168,7 @@ async fn heartbeats_are_saved_in_the_background_and_at_shutdown() {
     until("the heartbeat to be saved", async || (read() != registered).then_some(())).await;
     let renewed = read();
     agent.put("agent/check/pass/service:web", "").await;
-    agent.node.shutdown().await;
+    agent.node.shutdown_now().await;
     assert_ne!(read(), renewed);
 }
 

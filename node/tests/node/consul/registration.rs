@@ -143,7 +143,7 @@ async fn instances_survive_a_restart_with_a_data_directory() {
     agent.put("kv/k", [0xff, 0]).await;
     let before = [agent.get("health/service/web?passing").await, agent.get("kv/k").await];
     assert_eq!(column(&before[0].json(), "/Service/Port"), json!([81, 82]));
-    agent.node.shutdown().await;
+    agent.node.shutdown_now().await;
 
     let agent = Agent::start(node("a").data_dir(&directory)).await;
     let after = [agent.get("health/service/web?passing").await, agent.get("kv/k").await];

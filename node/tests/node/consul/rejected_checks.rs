@@ -52,7 +52,7 @@ async fn instance_is_critical_without_check_networks_also_after_a_restart() {
     let agent = Agent::start(node("a").data_dir(&directory)).await;
     agent.register(json!({ "Name": "web" })).await;
     reject(&agent, "check", udp_check()).await;
-    agent.node.shutdown().await;
+    agent.node.shutdown_now().await;
     let agent = Agent::start(node("a").data_dir(&directory)).await;
     assert_eq!(health(&agent).await, "critical");
     let url = agent.node.url();

@@ -74,7 +74,7 @@ async fn rolling_replacement_keeps_values_and_moves_shards(mut network: Network)
         new.register_service(Service::new("worker")).await.expect("register");
         let shards = new.watch_shards("worker", 8).await.expect("watch");
         old.leave().await.expect("leave");
-        old.shutdown().await;
+        old.shutdown_now().await;
         until("all shards", async || (shards.get().local().len() == 8).then_some(())).await;
         old = new;
     }
@@ -122,6 +122,6 @@ async fn node_that_has_left_reads_and_a_stopped_one_fails(mut network: Network) 
     assert_eq!(node.get("color").await, Ok(Some(json!("blue"))));
     assert_eq!(node.get("absent").await, Ok(None));
     assert_eq!(node.set("color", "red").await, Err(ChangeError::Left));
-    node.shutdown().await;
+    node.shutdown_now().await;
     assert!(node.get("color").await.is_err());
 }

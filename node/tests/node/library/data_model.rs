@@ -125,7 +125,7 @@ async fn value_survives_replication_a_restart_and_a_rollback() {
         assert_eq!(restarted.get_as("value").await.expect("the same type"), written, "seed {seed}");
 
         cluster.node(0).set("value", "overwritten").await.expect("set");
-        cluster.node(0).shutdown().await;
+        cluster.node(0).shutdown_now().await;
         let restarted = cluster.restart(0).await;
         restarted.rollback("value", KeyRollback::default()).await.expect("an earlier version");
         cluster.converged().await;

@@ -122,7 +122,7 @@ async fn restart_keeps_the_counts_of_peers_and_of_the_disk() {
         assert_eq!(send(&limit, "ada", 1), 1);
         sleep(Duration::from_millis(1)).await;
         assert_eq!(send(&limit, "ada", 29), expected - 1);
-        node.shutdown().await;
+        node.shutdown_now().await;
     }
 }
 

@@ -107,7 +107,7 @@ async fn restart_200_times_and_write_the_default() {
         if number % 3 == 0 {
             nodes[index].leave().await.expect("leave");
         }
-        nodes[index].shutdown().await;
+        nodes[index].shutdown_now().await;
         nodes[index] = start(index).await;
         if nodes[index].get_as::<u32>("pool").await.expect("a number").is_none() {
             nodes[index].set_as("pool", &10).await.expect("set");
@@ -140,7 +140,7 @@ async fn shutdown_releases_the_port_while_the_program_starts_processes() {
     });
     while !spawner.is_finished() {
         let node = node("a").listen(&address).start().await.expect("the port is free again");
-        node.shutdown().await;
+        node.shutdown_now().await;
     }
     spawner.join().expect("all commands have run");
 }
@@ -172,7 +172,7 @@ async fn short_job_hands_off_its_write_over_a_distant_link() {
         job.set("result", 1).await.expect("set");
         job.leave().await.expect("the node leaves");
         assert_eq!(job.unreplicated_keys().await, Ok(0));
-        job.shutdown().await;
+        job.shutdown_now().await;
         tokio::time::sleep(Duration::from_secs(10)).await;
         assert_eq!(cluster.node(0).get("result").await, Ok(Some(json!(1))));
     }

@@ -29,6 +29,29 @@ fn partition_ttl_and_crash_need_no_socket() {
     runtime_without_sockets().block_on(partition_ttl_and_crash());
 }
 
+#[test]
+fn shutdown_hands_off_writes_unless_the_node_has_a_disk() {
+    for is_persistent in [false, true] {
+        runtime_without_sockets().block_on(async {
+            let cluster = Cluster::builder().persistent(is_persistent).start(2).await;
+            cluster.partition(&[0], &[1]);
+            cluster.node(0).set("last", 1).await.expect("set");
+            let heal_later = async {
+                sleep(Duration::from_millis(500)).await;
+                cluster.heal();
+            };
+            let first = cluster.node(0);
+            tokio::join!(first.shutdown(), heal_later);
+            sleep(Duration::from_secs(60)).await;
+            let expected = if is_persistent { Status::Down } else { Status::Left };
+            assert_eq!(statuses(&cluster.node(1)).await[0], expected);
+            if !is_persistent {
+                assert_eq!(cluster.node(1).get_as("last").await.expect("get"), Some(1));
+            }
+        });
+    }
+}
+
 /// Returns the events of all nodes, with their times, and the final entries.
 fn record_run(cluster_seed: u64) -> String {
     runtime_without_sockets().block_on(async {

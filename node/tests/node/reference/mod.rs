@@ -38,7 +38,7 @@ async fn http_reference_matches_openapi_document() {
     let address = node.local_addr().to_string();
     let recording = tokio::task::spawn_blocking(move || examples::record(&address));
     let examples = recording.await.expect("all examples succeed");
-    node.shutdown().await;
+    node.shutdown_now().await;
     check("reference/http-api.md", &http::page(&document, examples));
 }
 

@@ -132,7 +132,7 @@ async fn released_history_keeps_every_version() {
             let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;
             assert_eq!(response.status, 200, "{}", response.body);
             assert_has_released_fields(&response.json()["changes"], &released["changes"]);
-            node.shutdown().await;
+            node.shutdown_now().await;
         }
     }
 }

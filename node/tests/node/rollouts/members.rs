@@ -27,7 +27,7 @@ async fn participant_that_dies_after_its_pass_stops_later_waves() {
     start(&nodes[2]).await;
     second.wait_for_staged(json!("new")).await;
     // The consumer outlives its node, because the node would otherwise report a failure.
-    nodes[0].shutdown().await;
+    nodes[0].shutdown_now().await;
     drop(first);
     holds(&nodes[2], nodes[0].id(), Status::Down).await;
 
@@ -49,7 +49,7 @@ async fn node_that_is_cut_off_refuses_to_start_also_after_a_restart() {
     let seed = builder().start().await.expect("start");
     let peer = node("b").join(seed.url()).start().await.expect("start");
     prepare(&[seed.clone(), peer.clone()]).await;
-    peer.shutdown().await;
+    peer.shutdown_now().await;
     holds(&seed, peer.id(), Status::Down).await;
     let check_refusal = async |node: &NodeHandle| {
         let refusal = node.start_rollout(KEY, new_request()).await;
@@ -58,7 +58,7 @@ async fn node_that_is_cut_off_refuses_to_start_also_after_a_restart() {
     };
     check_refusal(&seed).await;
 
-    seed.shutdown().await;
+    seed.shutdown_now().await;
     let seed = builder().start().await.expect("start");
     seed.synced().await.expect("the node is running");
     offer(&seed).await;
@@ -131,11 +131,11 @@ async fn commit_that_wins_against_an_abort_is_an_incident() {
     consumer.wait_for_staged(json!("new")).await;
 
     // The nodes run in turns, so neither receives the other's decision.
-    operator.shutdown().await;
+    operator.shutdown_now().await;
     consumer.behaviour.send_replace(Healthy);
     wait_for_state(&participant, RolloutState::Committed).await;
     drop(consumer);
-    participant.shutdown().await;
+    participant.shutdown_now().await;
     let operator = node("b").data_dir(&directories[1]).start().await.expect("start");
     wait_for_state(&operator, RolloutState::Running).await;
     operator.abort_rollout(KEY, None).await.expect("abort");

@@ -189,7 +189,7 @@ async fn start_mark_prevents_a_second_attempt_after_the_report_is_lost() {
     let consumer = Consumer::start(&second, Healthy).await;
     let id = start(&first).await.id;
     drop(consumer);
-    second.shutdown().await;
+    second.shutdown_now().await;
 
     // This is the state after a crash between saving the mark and sending the report.
     let id = rumormill_rollout::RolloutId::parse(&id).expect("a valid ID");

@@ -76,7 +76,7 @@ async fn purge_covers_a_later_rollout_on_a_node_that_had_not_received_it() {
     let consumer = Consumer::start(&isolated, Rejecting).await;
     let id = fail_rollout(&isolated).await;
     drop(consumer);
-    isolated.shutdown().await;
+    isolated.shutdown_now().await;
 
     let returned = node("n01").data_dir(&directory).join(purger.url()).start().await.expect("start");
     wait_for_state(&purger, RolloutState::Failed).await;

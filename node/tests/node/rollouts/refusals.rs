@@ -16,7 +16,7 @@ async fn each_unready_participant_is_named_and_can_be_overridden() {
     let _unchecked = Consumer::start(&nodes[0], NoHeartbeats).await;
     nodes[2].set_maintenance(SERVICE, Some("")).await.expect("maintenance");
     let excluded = Consumer::start(&nodes[2], NoHeartbeats).await;
-    nodes[3].shutdown().await;
+    nodes[3].shutdown_now().await;
     holds(&nodes[0], nodes[3].id(), Status::Down).await;
 
     let refusal = nodes[0].start_rollout(KEY, new_request()).await;

@@ -39,7 +39,7 @@ async fn revocation_survives_a_clock_correction_without_peers() {
         for node in [joiner, board] {
             let response = request(&node, "GET", "/api/v1/keys", &[("authorization", &bearer)], "").await;
             check_problem(&response, 401, "no-token", "revoked");
-            node.shutdown().await;
+            node.shutdown_now().await;
         }
     }
 }

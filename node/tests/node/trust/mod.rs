@@ -107,7 +107,7 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
     let new = Key::random();
     let mut nodes = cluster(10, |builder| builder.keys(old.clone())).await;
     let absent = nodes.pop().expect("there are ten");
-    absent.shutdown().await;
+    absent.shutdown_now().await;
     let writers = nodes.clone();
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let writing = tokio::spawn(async move {
@@ -274,7 +274,7 @@ async fn node_with_key_dials_tls_for_every_address_form() {
         let _ = stream.read_to_end(&mut rest).await;
         // Only a TLS alert may follow.
         assert!(rest.is_empty() || rest[0] == 21, "{url}: {rest:?}");
-        caller.shutdown().await;
+        caller.shutdown_now().await;
     }
 }
 

@@ -61,7 +61,7 @@ impl Machines for DemoCluster {
     }
 
     async fn crash(&mut self, index: usize) {
-        self.nodes[index].shutdown().await;
+        self.nodes[index].shutdown_now().await;
     }
 
     async fn restart(&mut self, index: usize, seed: usize) -> Result<(), DemoError> {

@@ -432,7 +432,7 @@ impl BenchCluster {
     async fn stop_nodes(self) {
         let mut stops = JoinSet::new();
         for node in self.handles {
-            stops.spawn(async move { node.shutdown().await });
+            stops.spawn(async move { node.shutdown_now().await });
         }
         stops.join_all().await;
         processes::stop_nodes(self.children).await;

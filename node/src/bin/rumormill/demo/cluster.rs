@@ -134,7 +134,7 @@ fn cluster_name() -> String {
 /// Stops a node once it is no longer a member, as its process would exit.
 pub(super) async fn stop_after_leave(node: NodeHandle) {
     node.exited().await;
-    node.shutdown().await;
+    node.shutdown_now().await;
 }
 
 /// Creates an API client for a demo node.

@@ -89,7 +89,7 @@ pub(crate) async fn play_and_keep_running(
 
 async fn stop_nodes(nodes: &[NodeHandle]) {
     let stops: Vec<_> =
-        nodes.iter().cloned().map(|node| tokio::spawn(async move { node.shutdown().await })).collect();
+        nodes.iter().cloned().map(|node| tokio::spawn(async move { node.shutdown_now().await })).collect();
     for stop in stops {
         // The panic hook has already reported any panic.
         let _ = stop.await;

@@ -243,7 +243,7 @@ async fn play_health_scenario(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     }
     sleep(PAUSE).await;
     print_step(cluster, "crashes. Its peers suspect it and then mark it as down");
-    cluster.nodes[last].shutdown().await;
+    cluster.nodes[last].shutdown_now().await;
     wait_for_health(cluster, &clients, &everyone[..last], last, Health::Down).await?;
     sleep(PAUSE).await;
     print_step(cluster, "restarts and publishes its service again");

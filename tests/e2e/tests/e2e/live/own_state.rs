@@ -49,7 +49,7 @@ async fn page_shows_a_change_and_a_failure_without_the_tabs_of_a_store() {
     with_axe(&browser).await;
     check(&browser, "live-own-state").await;
 
-    replicas[1].shutdown().await;
+    replicas[1].shutdown_now().await;
     wait_for_page_text(&browser, "2 of 3 nodes report this state").await;
     wait_for_page_text(&browser, "b is down").await;
 }

@@ -68,7 +68,7 @@ impl Machine {
 
     /// Stops the node without a leave.
     pub(super) async fn crash(self) {
-        self.node.shutdown().await;
+        self.node.shutdown_now().await;
         // The panic hook has already reported any panic.
         let _ = self.task.await;
     }
