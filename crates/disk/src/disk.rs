@@ -75,6 +75,7 @@ pub struct Disk<M: Medium> {
     logged: Records,
     pub(crate) medium: M,
     owner: Owner,
+    had_torn_log: bool,
     /// `true` once the file contains a commit.
     has_commit: bool,
     /// `true` if the last commit failed with [`CommitError::Refused`].
@@ -106,6 +107,7 @@ impl<M: Medium> Disk<M> {
             logged: Records::new(),
             medium,
             owner,
+            had_torn_log: false,
             has_commit: false,
             is_failing: false,
             freed_bytes: 0,
@@ -144,6 +146,12 @@ impl<M: Medium> Disk<M> {
             Ok(()) | Err(Failure::Damaged(_)) => Self::open(medium, cluster, writer, limits),
             Err(failure) => Err(failure.into()),
         }
+    }
+
+    /// Returns `true` if the log ended with unreadable bytes when it was opened. They are a commit that a crash has interrupted, or
+    /// damage to the commits in its last 4 KiB.
+    pub fn had_torn_log(&self) -> bool {
+        self.had_torn_log
     }
 
     /// Commits `changes`, together with the changes of earlier commits that failed. On success the data is
@@ -236,7 +244,9 @@ impl<M: Medium> Disk<M> {
         let reference = file.log()?;
         let applied_id = file.applied_log()?;
         let log = self.medium.open(FileKind::Log)?;
-        let Replay { records, mut damage } = replay(&log, reference.map(|log| log.id), applied_id)?;
+        let Replay { records, mut damage, has_torn_end } =
+            replay(&log, reference.map(|log| log.id), applied_id)?;
+        self.had_torn_log = has_torn_end;
         // The log is allocated after the state file has been created, so even an erased log shows that there was one.
         if is_new && log.len()? > 0 {
             damage = Some("the state file is missing or empty".to_owned());

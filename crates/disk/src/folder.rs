@@ -38,6 +38,18 @@ impl LockedDirectory {
         Ok(directory)
     }
 
+    /// Returns `true` if a node has kept its store in the directory.
+    pub fn has_store(path: &Path) -> bool {
+        let claim = DirectoryClaim::new(path);
+        [FileKind::State, FileKind::Log].into_iter().any(|kind| claim.path_of(kind).exists())
+    }
+
+    /// Returns `true` if a process has locked the directory. This changes no file.
+    pub fn is_taken(path: &Path) -> bool {
+        File::open(path.join(LOCK))
+            .is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    }
+
     fn path(&self) -> &Path {
         self.claim.directory()
     }

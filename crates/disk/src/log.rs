@@ -11,7 +11,8 @@
 //! | 8 | The XXH3 hash of the preceding fields, with the frame's offset as its seed |
 //!
 //! Numbers are little-endian. A frame is written only after the previous one has been synced, so a crash can tear only the last
-//! one. An invalid frame before a valid one is therefore damage.
+//! one. An invalid frame before a valid one is therefore damage. Frames are not aligned, so this assumes that a torn write leaves
+//! the other bytes of its page intact.
 
 use crate::file::Records;
 use crate::fuse::Fused;
@@ -108,6 +109,8 @@ pub(crate) struct Replay {
     pub(crate) records: Records,
     /// A description of the damage, if commits are lost.
     pub(crate) damage: Option<String>,
+    /// Whether unreadable bytes follow the last commit.
+    pub(crate) has_torn_end: bool,
 }
 
 /// Reads the commits that continue a state file. They have the ID `id`, unless the file is complete. The log can also still
@@ -139,6 +142,8 @@ pub(crate) fn replay(
         replay.damage = Some("the write-ahead log is missing or truncated".to_owned());
     } else if (offset..LOG_BYTES).any(|later| decode_frame(&bytes, later, id).is_some()) {
         replay.damage = Some(format!("the write-ahead log has an invalid commit at byte {offset}"));
+    } else if decode_frame(&bytes, 0, applied_id).is_none() {
+        replay.has_torn_end = bytes[offset..].iter().any(|byte| *byte != 0);
     }
     Ok(replay)
 }

@@ -349,7 +349,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets whether a node without a [name](Self::name) is named after its host even if its data directory has another name.
+    /// Sets whether the node's [name](Self::name), or else that of its host, replaces another one in its data directory.
     #[doc(hidden)]
     #[must_use]
     pub fn ignore_stored_name(mut self, ignores: bool) -> Self {

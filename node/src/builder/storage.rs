@@ -47,7 +47,7 @@ enum StoredIdentity {
     MustMatch,
     /// The node has no configured name, and its host name or port may have changed.
     TakeName,
-    /// Like `TakeName`, but the node replaces the stored name, because its machine may be a clone.
+    /// The node replaces the stored name, because it has a new one, or its machine may be a clone.
     Rename,
     Replace,
 }
@@ -75,8 +75,8 @@ impl NodeBuilder {
         let identity = match (self.adopts_data, &self.name) {
             _ if self.leaf.is_some() => StoredIdentity::MustMatch,
             (true, _) => StoredIdentity::Replace,
+            (false, _) if self.ignores_stored_name => StoredIdentity::Rename,
             (false, Some(_)) => StoredIdentity::MustMatch,
-            (false, None) if self.ignores_stored_name => StoredIdentity::Rename,
             (false, None) => StoredIdentity::TakeName,
         };
         let cluster = if self.leaf.is_some() { LEAF_CLUSTER } else { cluster };
@@ -144,7 +144,7 @@ async fn open_disk(
                 drop((disk, store));
                 let renamed =
                     Disk::adopt(LockedDirectory::take(&path)?, &cluster, writer, Limits::default())?;
-                info!(previous_node = %node, "the host name has changed, so the node keeps its data under a new name");
+                info!(previous_node = %node, "the node keeps its data under a new name");
                 Ok(Opened { contacts, set_aside, ..renamed })
             }
             Err(OpenError::Foreign { cluster: theirs, node })
@@ -181,6 +181,8 @@ async fn open_disk(
         let remainder =
             if opened.store.is_empty() { "an empty store" } else { "the data from before the damage" };
         error!(folder = %folder.display(), "the saved data is damaged, and only peers or a backup can restore the lost writes; starting with {remainder}: {damaged}");
+    } else if opened.disk.had_torn_log() {
+        warn!(folder = %folder.display(), "the write-ahead log ends with an interrupted or damaged commit; if the disk has damaged it, the last few writes are lost unless a peer has them");
     }
     Ok(opened)
 }

@@ -45,11 +45,19 @@ fn damage_before_the_last_commit_is_reported_and_keeps_earlier_commits() {
         let opened = open(medium.clone(), "a", 2).expect("damage does not prevent a start");
         assert_eq!(read(&opened.store, "k"), expected, "byte {at}");
         assert_eq!(opened.set_aside.is_some(), at < commit_bytes * 2, "byte {at}");
+        assert_eq!(opened.disk.had_torn_log(), at >= commit_bytes * 2, "byte {at}");
         medium.kill();
         drop(opened);
         medium.revive();
         let opened = open(medium, "a", 3).expect("open the disk");
         assert_eq!((read(&opened.store, "k"), opened.set_aside), (expected, None), "byte {at}");
+    }
+}
+
+#[test]
+fn intact_log_is_not_torn() {
+    for commits in [0, 1, 4] {
+        assert!(!open(killed_after(commits), "a", 2).expect("open the disk").disk.had_torn_log());
     }
 }
 

@@ -2,7 +2,7 @@ use super::{Process, Running, data_directory, free_ports, probe, rumormill, text
 use rumormill_testkit::cluster::use_default_cluster;
 use rumormill_testkit::use_defaults_in;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// A user who has never run the binary.
@@ -112,12 +112,90 @@ fn directory_depends_on_the_cluster_and_the_name_or_address() {
         let command = user.command(&line.split(' ').collect::<Vec<_>>());
         assert_eq!(printed_data_dir(command), expected.map(|path| user.state().join(path)), "{line}");
     }
-    let explicit = user.command(&["run", "--in-memory", "--listen", "127.0.0.1:0", "--data-dir", "data"]);
+    let explicit = user.command(&["run", "--listen", "127.0.0.1:0", "--data-dir", "data"]);
     assert_eq!(printed_data_dir(explicit), Some("data".into()));
 
     let mut service = user.command(&["run"]);
-    service.env("STATE_DIRECTORY", &user.home);
+    service.env("STATE_DIRECTORY", &user.home).env_remove("SYSTEMD_EXEC_PID");
     assert_eq!(printed_data_dir(service), Some(user.home.join("rumormill/port-7700")));
+}
+
+#[test]
+fn state_directory_of_another_service_is_used_only_if_it_has_the_data() {
+    let user = User::new("inherited");
+    let printed_in = |service: &str| {
+        let mut command = user.command(&["run"]);
+        command.env("STATE_DIRECTORY", user.home.join(service)).env("SYSTEMD_EXEC_PID", "1");
+        printed_data_dir(command).expect("a directory")
+    };
+    assert_eq!(printed_in("runner"), user.state().join("rumormill/port-7700"));
+    assert_eq!(printed_in("rumormill-b"), user.home.join("rumormill-b/rumormill/port-7700"));
+    let used = user.home.join("runner/rumormill/port-7700");
+    create_store(&used);
+    assert_eq!(printed_in("runner"), used);
+}
+
+/// Makes a directory look as if a node of 0.8.0 had used it.
+fn create_store(directory: &Path) {
+    fs::create_dir_all(directory).expect("create the directory");
+    fs::write(directory.join("state.redb"), "").expect("write the file");
+}
+
+#[test]
+fn node_continues_with_its_data_under_a_new_name_and_under_the_old_command() {
+    let user = User::new("new-name");
+    let listen = free_ports(1);
+    let node = user.start(&listen, &[]);
+    let token = user.run(&["token", "--role", "read"]);
+    user.run(&["set", "color", "blue", "--url", &node.url]);
+    user.run(&["revoke", token.trim(), "--url", &node.url]);
+    stop(&user, node);
+
+    // A name keeps the directory when the port changes.
+    let named = ["--name", "a"];
+    for (listen, flags) in
+        [(&listen, &named[..]), (&free_ports(1), &named), (&listen, &[]), (&listen, &named)]
+    {
+        let node = user.start(listen, flags);
+        assert_eq!(user.run(&["get", "color", "--url", &node.url]), "blue\n", "{flags:?}");
+        let read = user.command(&["get", "color", "--token", token.trim(), "--url", &node.url]).output();
+        assert!(text(&read.expect("run the binary").stderr).contains("revoked"), "{flags:?}");
+        stop(&user, node);
+    }
+    assert_eq!(fs::read_dir(user.state().join("rumormill")).expect("the directory exists").count(), 1);
+
+    let other = user.start(&listen, &["--name", "b"]);
+    until("the other directory in the log", || other.logged("rumormill/port-"));
+    assert_eq!(user.run(&["backup", "--url", &other.url]), "");
+}
+
+#[test]
+fn node_does_not_guess_between_directories_or_after_a_change_of_its_seeds() {
+    let user = User::new("doubt");
+    let listen = free_ports(1);
+    let (_, port) = listen.rsplit_once(':').expect("a port");
+    let cluster = user.state().join("rumormill");
+    let unnamed = cluster.join(format!("port-{port}"));
+    let printed = |flags: &[&str]| printed_data_dir(user.command(&[&["run"], flags].concat()));
+    let named = ["--listen", &listen, "--name", "a"];
+    let node = user.start(&listen, &[]);
+    user.run(&["set", "color", "blue", "--url", &node.url]);
+    assert_eq!(printed(&named), Some(cluster.join("node-a")), "the directory is locked");
+    stop(&user, node);
+
+    create_store(&cluster.join("node-other"));
+    create_store(&cluster.join("port-1"));
+    assert_eq!(printed(&["--listen", &format!("127.0.0.2:{port}")]).as_ref(), Some(&unnamed));
+    let with_seed = [&named[..], &["--join", &listen]].concat();
+    user.assert_start_fails(&with_seed, &["other seeds (none)", "rename", "node-a", "--data-dir"]);
+    create_store(&cluster.join(format!("address-192.0.2.1-{port}")));
+    user.assert_start_fails(&named, &["several directories", "address-192.0.2.1-", "port-"]);
+
+    // This also shows that no refusal has created the directory.
+    assert!(!cluster.join("node-a").exists());
+    fs::rename(unnamed, cluster.join("node-a")).expect("rename the directory");
+    let node = user.start(&listen, &with_seed[2..]);
+    assert_eq!(user.run(&["get", "color", "--url", &node.url]), "blue\n");
 }
 
 #[test]

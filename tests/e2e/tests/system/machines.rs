@@ -137,6 +137,7 @@ impl Node {
         shell.current_dir(&directory).env("RUMORMILL_NAME", name).env("ADDRESS", address);
         // Each machine has its own disk.
         shell.env_remove("RUMORMILL_IN_MEMORY").env("STATE_DIRECTORY", directory.join("state"));
+        shell.env_remove("SYSTEMD_EXEC_PID");
         let log = File::create(directory.join("log")).expect("create the log");
         shell.stdout(log.try_clone().expect("share the log")).stderr(log);
         Self { machine: machine.to_owned(), directory, running: Running(shell.spawn().expect("a shell")) }

@@ -5,7 +5,8 @@
 //! requested leave. So does a node that is stopped while it cannot save its latest changes.
 
 use super::checks::DeclaredInstances;
-use super::{data_dir, keys, start_error};
+use super::data_dir::DefaultDirectory;
+use super::{keys, start_error};
 use crate::args::{NODE_CONFIG_VARIABLE, RunArgs};
 use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
@@ -46,6 +47,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         .history_retention(Duration::from_millis(settings.history_retention_ms))
         .log(log.clone());
     builder = settings.dashboard.apply_to(builder);
+    let leaf = settings.leaf.as_deref().map(read_leaf_file).transpose()?;
+    let default_directory = DefaultDirectory::choose(&settings, leaf.as_ref().map(LeafFile::name))?;
     let keys = keys::find_or_create(&settings)?;
     let key_file = keys.as_ref().map_or_else(|| "none".to_owned(), |(path, _)| path.display().to_string());
     if let Some((_, keys)) = &keys {
@@ -61,8 +64,6 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(path) = &settings.fleet_key_file {
         builder = builder.fleet_keys(file::read(path).context("cannot use the fleet key file")?);
     }
-    let leaf = settings.leaf.as_deref().map(read_leaf_file).transpose()?;
-    let default_data_dir = data_dir::default_path(&settings, leaf.as_ref().map(LeafFile::name))?;
     if let Some(leaf) = leaf {
         builder = builder.leaf(leaf);
     }
@@ -72,7 +73,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(name) = &settings.name {
         builder = builder.name(name);
     }
-    let data_dir = settings.data_dir.clone().or(default_data_dir);
+    let data_dir = settings.data_dir.clone().or_else(|| Some(default_directory.as_ref()?.path.clone()));
     if let Some(folder) = &data_dir {
         builder = builder.data_dir(folder).adopt_data(settings.adopt_data);
         builder = builder.ignore_stored_name(settings.data_dir.is_none());
@@ -118,6 +119,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     let consul = bind_consul(&settings).await?;
     let consul_pause = consul.as_ref().map(ConsulServer::pause);
     let (node, dns) = start_with_dns(builder, consul, &settings).await?;
+    if let Some(directory) = &default_directory {
+        directory.on_started();
+    }
     let gossip = match (&settings.leaf, settings.outbound_only) {
         (Some(_), _) => "leaf",
         (None, true) => "outbound-only",
@@ -184,15 +188,17 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
                 if can_lose_keys {
                     warn_of_unreplicated_keys(&node).await;
                 }
-                node.shutdown().await;
+                node.shutdown_now().await;
                 return match ending {
-                    ExitReason::NameTaken { other } => Err(name_conflict_error(&node, other)),
+                    ExitReason::NameTaken { other } => Err(name_conflict_error(&node, other, data_dir.as_deref())),
                     ExitReason::Failed => Err(anyhow!("the engine failed, which is a bug; restart the node")),
                     _ => Ok(()),
                 };
             }
         }
     }
+    // The node has left already, or was told not to wait for that.
+    node.shutdown_now().await;
     node.shutdown_checked().await.map_err(flush_error)?;
     info!("stopped");
     Ok(())
@@ -214,7 +220,7 @@ pub(crate) fn print_config(args: &RunArgs, mut settings: Settings) -> anyhow::Re
 /// Ignores errors, because a configuration is often checked by another user than the node's, or on another machine.
 fn find_default_data_dir(settings: &Settings) -> Option<PathBuf> {
     let leaf = settings.leaf.as_deref().map(LeafFile::read).transpose().ok()?;
-    data_dir::default_path(settings, leaf.as_ref().map(LeafFile::name)).ok()?
+    Some(DefaultDirectory::choose(settings, leaf.as_ref().map(LeafFile::name)).ok()??.path)
 }
 
 fn read_leaf_file(path: &Path) -> anyhow::Result<LeafFile> {
@@ -322,11 +328,16 @@ async fn start_with_dns(
     Ok((node, Some(dns)))
 }
 
-fn name_conflict_error(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
+fn name_conflict_error(node: &NodeHandle, other: Option<Address>, data_dir: Option<&Path>) -> anyhow::Error {
     let at = other.map_or_else(String::new, |other| format!(" at {other}"));
+    let to_keep_data = data_dir.map_or_else(String::new, |path| {
+        format!(
+            "; to keep its data, pass --data-dir {}, and add --adopt-data and --join once",
+            path.display()
+        )
+    });
     anyhow!(
-        "the cluster has another node{at} with the name '{}'; start this one with another --name, and add \
-         --adopt-data and --join once if it has a data directory",
+        "the cluster has another node{at} with the name '{}'; start this one with another --name{to_keep_data}",
         node.id()
     )
 }
