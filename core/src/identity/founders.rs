@@ -45,6 +45,11 @@ impl Identity {
         !self.founders.is_disjoint(&other.founders)
     }
 
+    /// Returns a hash of each founder. Backups store them, so they never change.
+    pub fn founder_hashes(&self) -> impl Iterator<Item = u32> {
+        self.founders.iter().map(|founder| chain(founder.generation.0, u64::from(founder.member)) as u32)
+    }
+
     /// Returns the hash that a handshake carries. It is 0 only without founders.
     pub fn fingerprint(&self) -> u32 {
         if self.founders.is_empty() {

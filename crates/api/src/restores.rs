@@ -92,3 +92,39 @@ pub struct BatchResults {
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<Value>))]
     pub errors: Vec<Option<Box<Problem>>>,
 }
+
+/// One of the IDs of a cluster. Two lists of IDs name the same cluster if they have one in common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct ClusterId(pub u32);
+
+/// The response of `GET lineage`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Lineage {
+    /// The IDs of this cluster. Empty until it has data or a second member.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<u32>))]
+    pub own: Vec<ClusterId>,
+    /// The IDs of the other clusters from whose backups this one was restored.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<u32>))]
+    pub restored_from: Vec<ClusterId>,
+}
+
+impl Lineage {
+    /// Returns `true` if `cluster` is this one, or one from which it was restored.
+    pub fn continues(&self, cluster: &[ClusterId]) -> bool {
+        cluster.iter().any(|id| self.own.contains(id) || self.restored_from.contains(id))
+    }
+}
+
+/// Request body of `POST lineage`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestoreSource {
+    /// The IDs on the first line of the backup.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<u32>))]
+    pub cluster: Vec<ClusterId>,
+}

@@ -37,6 +37,7 @@ impl Fixture {
         let folder = target_directory().join("tmp").join("fixtures").join(name);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder");
+        let configuration = if configuration.is_empty() { "# The defaults\n" } else { configuration };
         fs::write(folder.join("node.yaml"), configuration).expect("written");
         Self { node: start(name, &free_ports(1), &folder), folder, name: name.to_owned() }
     }

@@ -3,6 +3,7 @@
 //! This crate does not link the node, so it can run any version of the binary. The functions of [`Binary`] and
 //! [`Process`] return errors. Tests use [`testing`] and [`fixture`], which locate the binary and panic instead.
 
+mod backup;
 mod binary;
 mod child;
 mod os;
@@ -28,6 +29,7 @@ pub mod nginx;
 pub mod testing;
 pub mod fixture;
 
+pub use backup::without_marks;
 pub use binary::{Binary, remove_inherited_settings, stdout_of, use_defaults_in};
 pub use child::Running;
 pub use demo::Demo;

@@ -2,11 +2,13 @@
 
 use super::state::Agent;
 use crate::cluster::identity::Refusal;
+use crate::cluster::lineage::lineage;
 use crate::cluster::rebuild::{DeliberateJoin, OldDataCopy};
 use crate::history::purge::carry_over_purge_marks;
 use crate::incidents::Fault;
 use crate::tokens::carry_over_revocations;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
+use rumormill_api::restores::Lineage;
 use rumormill_core::{Address, Instant, Store};
 
 impl Agent {
@@ -23,6 +25,12 @@ impl Agent {
     /// Returns the refusal that has ended the latest [`join`](Self::join), if that was a join of these seeds.
     pub fn join_refusal(&self, seeds: &[Address]) -> Option<&Refusal> {
         self.guard.deliberate_join.as_ref()?.refusal_at(seeds)
+    }
+
+    pub fn cluster_lineage(&mut self) -> Lineage {
+        // The first write establishes the identity.
+        self.guard.identity.refresh(&mut self.engine);
+        lineage(self.guard.identity.get(), self.engine.state())
     }
 
     pub fn held_view(&self) -> HeldView {

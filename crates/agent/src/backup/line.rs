@@ -1,5 +1,6 @@
 //! One line of a backup.
 
+use super::marks::Mark;
 use crate::keys::convert::entry_from_reading;
 use crate::keys::fleet::chunks::{ChunkHash, manifest_in_json};
 use crate::keys::reserved::Family;
@@ -28,6 +29,9 @@ pub struct BackupLine {
     /// Whether `value` lists the raw bytes of a register.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub binary: bool,
+    /// The parser moves this to the file's marks.
+    #[serde(default, rename = "backup", skip_serializing)]
+    pub mark: Option<Mark>,
 }
 
 impl BackupLine {
@@ -40,6 +44,7 @@ impl BackupLine {
             value: Json(text),
             expires_us: None,
             binary: false,
+            mark: None,
         }
     }
 
@@ -64,6 +69,7 @@ impl BackupLine {
             value,
             expires_us: None,
             binary: false,
+            mark: None,
         }
     }
 
@@ -114,7 +120,7 @@ impl StoredEntry {
 
 impl From<StoredEntry> for BackupLine {
     fn from(StoredEntry { key, kind, value, expires_us, binary, .. }: StoredEntry) -> Self {
-        Self { key, kind, value, expires_us, binary }
+        Self { key, kind, value, expires_us, binary, mark: None }
     }
 }
 

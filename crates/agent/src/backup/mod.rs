@@ -7,6 +7,7 @@
 //! which is the HTTP API or a store. A restore writes to a [`RestoreTarget`], which is the HTTP API or a simulated node.
 
 mod line;
+mod marks;
 mod writer;
 mod parser;
 mod plan;
@@ -16,6 +17,7 @@ mod batch;
 mod restore;
 
 pub use line::{BackupLine, StoredEntry, array_elements};
+pub use marks::MarkWriter;
 pub use parser::{Backup, BackupKey, MalformedBackup, describe_json_error};
 pub use plan::{KeyRefusal, RestoreOutcome, RestoreStep};
 pub use restore::{Interrupted, RestoreReport, restore};

@@ -1,6 +1,7 @@
 //! Parses a backup. A malformed line fails the whole file, but a value that exceeds a limit fails only its own key.
 
 use super::line::{BackupLine, array_elements, canonical_text, counter_value};
+use super::marks::Marks;
 use crate::keys::fleet::chunks::Chunk;
 use crate::keys::reserved::is_reserved;
 use crate::keys::write::parse_byte_list;
@@ -23,6 +24,7 @@ pub struct Backup {
     pub keys: Vec<BackupKey>,
     pub chunks: Vec<Chunk>,
     pub leaves: Vec<LeafRecord>,
+    pub marks: Marks,
 }
 
 /// The lines of one key, in the order of their kinds. Concurrent writes can give a key several kinds, and an edited file can
@@ -101,6 +103,7 @@ impl Backup {
         let mut line_numbers = Vec::new();
         let mut chunks = Vec::new();
         let mut leaves = Vec::new();
+        let mut marks = Marks::default();
         let mut errors = Vec::new();
         let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
         let mut number = 1;
@@ -119,7 +122,7 @@ impl Backup {
                 }
             };
             for entry in entries {
-                match parse_line(&entry, &hash_chunk) {
+                match parse_line(&entry, &hash_chunk, &mut marks) {
                     Ok(ParsedLine::Key(line)) => {
                         lines.push(line);
                         line_numbers.push(number);
@@ -134,7 +137,7 @@ impl Backup {
         if !errors.is_empty() {
             return Err(MalformedBackup(errors));
         }
-        Ok(Self { chunks, leaves, ..Self::from_lines(lines) })
+        Ok(Self { chunks, leaves, marks, ..Self::from_lines(lines) })
     }
 
     /// Groups well-formed lines of keys and revocations.
@@ -224,8 +227,13 @@ fn find_contradictions(lines: &[BackupLine], line_numbers: &[usize]) -> Vec<Stri
     contradictions
 }
 
-fn parse_line(entry: &Json, hash_chunk: impl Fn(&[u8]) -> Chunk) -> Result<ParsedLine, MalformedLine> {
-    let line: BackupLine = serde_json::from_str(entry.0.get())?;
+fn parse_line(
+    entry: &Json,
+    hash_chunk: impl Fn(&[u8]) -> Chunk,
+    marks: &mut Marks,
+) -> Result<ParsedLine, MalformedLine> {
+    let mut line: BackupLine = serde_json::from_str(entry.0.get())?;
+    marks.add_line(line.mark.take().unwrap_or_default());
     Key::new(&line.key)?;
     if let Some(hash) = line.chunk_hash() {
         return match line.chunk_bytes().as_deref().map(hash_chunk) {
@@ -309,6 +317,7 @@ mod tests {
             value: value.clone(),
             expires_us: None,
             binary: false,
+            mark: None,
         };
         let expected = vec![line("a"), line("b")];
         for text in [

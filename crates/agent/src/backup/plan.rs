@@ -272,7 +272,8 @@ fn wanted_values(key: &BackupKey, now_us: u64) -> Vec<Wanted> {
         let line = lines[0];
         let value = if line.kind == Kind::Set { unite(lines) } else { line.value.clone() };
         let ttl_ms = remaining_ms(line, now_us);
-        wanted.push(Wanted { line: BackupLine { key: line.key.clone(), value, ..*line }, ttl_ms });
+        wanted
+            .push(Wanted { line: BackupLine { key: line.key.clone(), value, mark: None, ..*line }, ttl_ms });
     }
     wanted
 }

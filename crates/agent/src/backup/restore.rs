@@ -54,7 +54,8 @@ pub async fn restore<T: RestoreTarget>(
 ) -> Result<RestoreReport, Interrupted<T::Error>> {
     // An invalid leaf, or a client that may not restore leaves, then fails before the first write.
     let admissible_leaves = restore_leaves(target, &backup.leaves, true).await?;
-    if !options.is_dry_run && !options.is_import && backup.key_count() > 0 {
+    let is_rebuild = !options.is_dry_run && !options.is_import && backup.key_count() > 0;
+    if is_rebuild {
         target.begin().await?;
     }
     // A write would cancel a rollout too, but a key that already has its value is not written.
@@ -85,6 +86,10 @@ pub async fn restore<T: RestoreTarget>(
     // A leaf deletes the keys that its hub lacks, so it is admitted only once the data is complete.
     report.admitted_leaves =
         if options.is_dry_run { admissible_leaves } else { restore_leaves(target, &grants, false).await? };
+    // From now on, this cluster's backups may replace the file.
+    if is_rebuild && !backup.marks.cluster.is_empty() {
+        target.finish(&backup.marks.cluster).await?;
+    }
     Ok(report)
 }
 

@@ -5,7 +5,7 @@ use super::parser::BackupKey;
 use super::plan::{KeyRefusal, RestoreStep};
 use crate::keys::fleet::chunks::ChunkHash;
 use rumormill_api::leaves::LeafRecord;
-use rumormill_api::restores::RestoredRegister;
+use rumormill_api::restores::{ClusterId, RestoredRegister};
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +41,9 @@ pub trait RestoreTarget {
 
     /// Sends [`BeginRestore`](crate::request::BeginRestore).
     async fn begin(&self) -> Result<(), Self::Error>;
+
+    /// Sends [`FinishRestore`](crate::request::FinishRestore).
+    async fn finish(&self, source: &[ClusterId]) -> Result<(), Self::Error>;
 
     /// Aborts the running rollouts of these keys. A dry run only lists them.
     async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> Result<(), Self::Error>;

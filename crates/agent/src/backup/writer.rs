@@ -1,6 +1,7 @@
 //! Decides what a backup contains, and writes it.
 
 use super::line::{BackupLine, StoredEntry};
+use super::marks::MarkWriter;
 use crate::keys::fleet::chunks::{ChunkHash, parse_manifest, read_chunk};
 use crate::keys::fleet::leaves::list_records;
 use crate::keys::reserved::{Family, is_listed, is_reserved};
@@ -53,7 +54,7 @@ pub struct BackupSummary {
     pub incomplete_bundles: Vec<String>,
 }
 
-/// Passes a backup to `output`, a few whole lines at a time.
+/// Passes a backup without its [marks](MarkWriter) to `output`, a few whole lines at a time.
 ///
 /// # Errors
 /// Returns the first error of the source or of the output.
@@ -77,16 +78,17 @@ pub async fn write_backup<S: BackupSource>(
     Ok(writer.summary)
 }
 
-/// Returns what `backup` would write for a node with this store. It visits every entry.
+/// Returns what `backup` would write for a node with this store, without the IDs of its cluster. It visits every entry.
 pub fn encode_store(store: &Store) -> String {
     let options = BackupOptions { prefix: "", includes_revocations: true, is_scoped: false };
     let mut text = String::new();
+    let mut marks = MarkWriter::new(Vec::new());
     let writing = write_backup(store, options, |lines| {
-        text.push_str(lines);
+        text += &marks.pass(lines);
         Ok(())
     });
     let Ok(_) = writing.now_or_never().expect("reading a store never waits");
-    text
+    text + &marks.finish()
 }
 
 struct BackupWriter<'a, S, O> {

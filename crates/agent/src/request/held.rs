@@ -1,8 +1,10 @@
 //! Announces a restore, and decides what happens to the nodes whose data is older than it.
 
 use super::session::{Request, Session, call, require_disk, require_ready, save};
+use crate::cluster::lineage::record_restore;
 use crate::keys::write::ChangeError;
 use rumormill_api::held::{Decision, HeldView};
+use rumormill_api::restores::ClusterId;
 use rumormill_api::stopped::Stopped;
 use rumormill_core::NodeId;
 
@@ -36,6 +38,29 @@ impl Request for BeginRestore {
         let has_begun_epoch = begun.await??;
         save(&session).await?;
         Ok(has_begun_epoch)
+    }
+}
+
+/// Follows the last write of a restore, and records the cluster of its backup.
+#[derive(Debug, Clone)]
+pub struct FinishRestore {
+    pub source: Vec<ClusterId>,
+}
+
+impl Request for FinishRestore {
+    type Response = ();
+    type Error = ChangeError;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), ChangeError> {
+        require_disk(&session).await?;
+        let recorded = call(&session, move |agent, now| {
+            agent.require_member()?;
+            record_restore(&self.source, agent.guard.identity.get(), &mut agent.engine, now);
+            Ok::<_, ChangeError>(())
+        });
+        recorded.await??;
+        save(&session).await?;
+        Ok(())
     }
 }
 

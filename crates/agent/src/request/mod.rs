@@ -20,7 +20,7 @@ pub use fleet::{
     AbortRollout, ChunkedArchive, Deploy, ForgetMachine, GrantLeaf, LeafError, RemoveLeaf, ReportMachine,
     RestoreLeaves, ResumeDeployment, ResumeStall, RollBackBundle, StartRollout, UploadChunks,
 };
-pub use held::{BeginRestore, DecideError, DecideHeld, DismissHold};
+pub use held::{BeginRestore, DecideError, DecideHeld, DismissHold, FinishRestore};
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
@@ -88,4 +88,5 @@ list_requests! {
     GrantLeaf,
     RemoveLeaf,
     RestoreLeaves,
+    FinishRestore,
 }

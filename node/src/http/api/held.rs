@@ -14,9 +14,9 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use rumormill_agent::keys::write::{Condition, ValidatedChange};
-use rumormill_agent::request::{BeginRestore, DecideError, DecideHeld, DismissHold};
+use rumormill_agent::request::{BeginRestore, DecideError, DecideHeld, DismissHold, FinishRestore};
 use rumormill_api::held::{DecisionBody, HeldView, ReplacedValues};
-use rumormill_api::restores::{AppendBody, RestoreStart};
+use rumormill_api::restores::{AppendBody, Lineage, RestoreSource, RestoreStart};
 use rumormill_api::stopped::Stopped;
 use rumormill_api::{Role, SetChanged};
 use serde::Deserialize;
@@ -33,6 +33,14 @@ pub(in crate::http) fn routes() -> Routes {
         .api_route(
             endpoint!(append_values),
             RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready),
+        )
+        .api_route(
+            endpoint!(lineage),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(
+            endpoint!(finish_restore),
+            RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Ready),
         )
         .api_route(
             endpoint!(held),
@@ -59,6 +67,28 @@ async fn begin_restore(reader: ScopedReader) -> Result<Json<RestoreStart>, Failu
     let mut start = RestoreStart::default();
     start.began_epoch = reader.node().request(request).await?;
     Ok(Json(start))
+}
+
+/// Returns the IDs by which a backup names this cluster, and those of the clusters from which it was restored.
+#[utoipa::path(get, path = "/lineage", tag = "store", responses(
+    (status = 200, description = "The IDs", body = Lineage),
+))]
+async fn lineage(State(node): State<NodeHandle>) -> Result<Json<Lineage>, Failure> {
+    Ok(Json(node.call_agent(|agent, _| agent.cluster_lineage()).await?))
+}
+
+/// Records that this cluster was restored from a backup of the cluster with these IDs.
+///
+/// Send it after the last write of a restore.
+#[utoipa::path(post, path = "/lineage", tag = "store", request_body = RestoreSource, responses(
+    (status = 200, description = "The IDs, including the new ones", body = Lineage),
+))]
+async fn finish_restore(
+    State(node): State<NodeHandle>,
+    problem::Body(source): problem::Body<RestoreSource>,
+) -> Result<Json<Lineage>, Failure> {
+    node.request(FinishRestore { source: source.cluster }).await?;
+    lineage(State(node)).await
 }
 
 /// Restores data that only concurrent writes can produce.

@@ -1,4 +1,4 @@
-use super::{Process, Running, data_directory, rumormill, succeeds, text};
+use super::{Process, Running, data_directory, rumormill, succeeds};
 use crate::library::data_model::samples;
 use crate::support::node;
 use serde_json::Value;
@@ -27,15 +27,6 @@ async fn backup_does_not_read_far_ahead_of_its_output() {
     let listed: Vec<&str> = entries.iter().map(|entry| entry["key"].as_str().expect("a key")).collect();
     assert_eq!(listed, keys);
     assert!(entries[50]["value"] == "late", "the command had already read the key");
-}
-
-#[test]
-fn restore_warns_about_an_empty_file() {
-    let node = Process::start("a", "127.0.0.1:0", &[]);
-    let restored =
-        rumormill(&["restore", "--url", &node.url]).stdin(Stdio::null()).output().expect("run the binary");
-    assert!(restored.status.success(), "{restored:?}");
-    assert!(text(&restored.stderr).contains("contains no keys"), "{restored:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@ use super::{
 };
 use hyper::Method;
 use rumormill_testkit::Running;
+use rumormill_testkit::without_marks;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -289,7 +290,7 @@ fn merge_saves_a_copy_and_names_the_replaced_values() {
     let mut files = fs::read_dir(&directory).expect("list").map(|file| file.expect("a file"));
     let copy =
         files.find(|file| file.file_name().to_string_lossy().starts_with("merged-")).expect("a copy").path();
-    assert_eq!(fs::read_to_string(&copy).expect("read"), before);
+    assert_eq!(without_marks(&fs::read_to_string(&copy).expect("read")), without_marks(&before));
 
     succeeds(&["restore", &copy.display().to_string(), "--import", "--overwrite", "--url", &rebuilt.url]);
     wait_for_value(&old, "password", "second");

@@ -29,6 +29,8 @@ mod consul_export;
 /// Values and arguments that look like something else.
 #[cfg(unix)]
 mod values;
+#[cfg(unix)]
+mod whole_backups;
 /// Signals, colours, resource limits and the order of tables.
 #[cfg(unix)]
 mod conventions;

@@ -3,6 +3,7 @@ use super::{client, runtime, until_within};
 use futures_util::{StreamExt, stream};
 use hyper::Method;
 use rumormill_core::store::VALUE_BYTES_MAX;
+use rumormill_testkit::without_marks;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -32,7 +33,8 @@ fn merge_and_restore(left: &Fixture, right: &Fixture, name: &str) -> (Fixture, S
     let messages = target.run("rumormill restore all.jsonl 2>&1");
     let repeated = target.run("rumormill restore all.jsonl --overwrite");
     assert!(repeated.starts_with("0 keys written; 0 replaced"), "{repeated}");
-    target.run("rumormill backup | cmp - all.jsonl");
+    let restored = without_marks(&target.run("rumormill backup"));
+    assert!(restored == without_marks(&target.read("all.jsonl")), "the backups differ");
     (target, messages)
 }
 
@@ -110,11 +112,14 @@ fn output_is_private_and_replaces_only_with_a_complete_backup() {
     assert!(fixture.run("ls -l out/all").starts_with("-rw-------"));
     let backup = fixture.run("rumormill backup");
     assert_eq!(fixture.read("out/all"), backup);
-    assert!(fixture.run("rumormill backup all.jsonl 2>&1").contains("no key starts with 'all.jsonl'"));
 
     fixture.fails("rumormill backup --output out", 1, "not a regular file");
     fixture.run(r#"rumormill revoke "$(rumormill token)""#);
-    fixture.fails("rumormill backup typo/ --revocations --output out/all", 1, "the previous file was kept");
+    fixture.fails(
+        "rumormill backup typo/ --revocations --output out/all --force",
+        1,
+        "the previous file was kept",
+    );
     fixture.node.running.kill();
     fixture.fails("rumormill backup --output out/all", 1, "failed to back up to out/all");
     assert_eq!(fixture.read("out/all"), backup);

@@ -74,7 +74,7 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
         // The tests of revisions check the write tokens that have the rollback claim.
         ("GET", "/api/v1/revisions/secret") | ("POST", "/api/v1/rollback/bundles/secret") => Role::Admin,
-        ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret")
+        ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret" | "/api/v1/lineage")
         | ("PUT" | "DELETE", "/api/v1/consumers/secret") => Role::Read,
         ("GET", "/api/v1/deployments" | "/api/v1/deployments/secret")
         | ("POST", "/api/v1/diffs/secret")
@@ -82,7 +82,7 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
         ("DELETE", "/api/v1/halts/secret" | "/api/v1/stalls/secret")
         | ("PUT", "/api/v1/restores")
-        | ("POST", "/api/v1/restores" | "/api/v1/restores/secret") => Role::Write,
+        | ("POST", "/api/v1/restores" | "/api/v1/restores/secret" | "/api/v1/lineage") => Role::Write,
         ("GET", "/api/v1/chunks/secret") => Role::Read,
         ("POST", "/api/v1/chunks/secret") => Role::Write,
         ("GET", "/api/v1/leaves" | "/api/v1/leaf-records") => Role::Read,

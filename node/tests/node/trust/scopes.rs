@@ -161,7 +161,7 @@ fn expected_access(method: &str, route: &str) -> Expected {
             "members" | "services" | "prometheus/targets" | "owners/{key}" | "seen/{node}/{generation}",
         ) => Expected::Status(200),
         ("GET", "watch/services") => Expected::Status(426),
-        ("GET", "rollouts" | "deployments") | ("POST", "restores") => Expected::Status(200),
+        ("GET", "rollouts" | "deployments" | "lineage") | ("POST", "restores") => Expected::Status(200),
         ("GET" | "DELETE", "rollouts/{key}") => Expected::KeyedStatus(404),
         ("GET", "deployments/{key}") => Expected::KeyedStatus(404),
         ("DELETE", "halts/{key}" | "stalls/{key}") => Expected::KeyedStatus(409),

@@ -7,7 +7,7 @@
 //! A node that is offered a later epoch enters it, unless it has writes that are older than the cluster itself. Such a node
 //! is *held*: it serves its own data, and dials again until an operator has decided to merge or to discard that data.
 //!
-//! A backup does not identify its cluster, so a restore cannot know whether it is a rebuild. No member of a
+//! A backup need not identify its cluster, so a restore cannot know whether it is a rebuild. No member of a
 //! running cluster has writes that are older than that cluster, so a restore into one holds back none. A restore on a lone node,
 //! however, holds back the cluster that it later joins. An undecided hold must therefore stop nothing but the exchange of data.
 

@@ -114,6 +114,10 @@ families! {
     MirrorSource = "rumormill:rollout:mirror:source:", readers: Unscoped, visibility: Hidden;
     /// One key: on a leaf, the grant with which it has last compared all of its keys.
     MirrorGrant = "rumormill:rollout:mirror:grant", readers: Unscoped, visibility: Hidden;
+    /// `HASH`: on a leaf, a granted key that has only kinds which no leaf receives.
+    OmittedKey = "rumormill:rollout:mirror:omitted:", readers: Unscoped, visibility: Hidden;
+    /// `ID`: an ID of a cluster from whose backup this one was restored.
+    RestoredCluster = "rumormill:restored:", readers: Unscoped, visibility: Hidden;
     /// `NODE`: a node that the cluster holds back.
     HeldNode = "rumormill:rollout:held:", readers: Unscoped, visibility: Hidden;
     /// `EPOCH`: the operator's decision about those nodes.

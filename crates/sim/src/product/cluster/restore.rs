@@ -11,10 +11,12 @@ use rumormill_agent::fleet::ChunkHash;
 use rumormill_agent::keys::write::{
     ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
 };
-use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey, WriteKeys};
+use rumormill_agent::request::{
+    BeginRestore, FinishRestore, RestoreLeaves, UploadChunks, WriteKey, WriteKeys,
+};
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
-use rumormill_api::restores::RestoredRegister;
+use rumormill_api::restores::{ClusterId, RestoredRegister};
 use rumormill_core::Duration;
 use rumormill_core::store::Value;
 use std::cell::{Cell, RefCell};
@@ -161,6 +163,12 @@ impl RestoreTarget for SimTarget<'_> {
         let response = self.cluster.borrow_mut().request(self.node, BeginRestore { is_scoped: false });
         response.ok_or(RestoreError::Ended)??;
         Ok(())
+    }
+
+    async fn finish(&self, source: &[ClusterId]) -> Result<(), RestoreError> {
+        let response =
+            self.cluster.borrow_mut().request(self.node, FinishRestore { source: source.to_vec() });
+        Ok(response.ok_or(RestoreError::Ended)??)
     }
 
     async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> Result<(), RestoreError> {

@@ -7,7 +7,7 @@ use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Status, Tags};
 
 /// The requests that the swarms of backups, of chunks and of leaves send.
-pub(crate) const OF_OTHER_SWARMS: [RequestKind; 7] = [
+pub(crate) const OF_OTHER_SWARMS: [RequestKind; 8] = [
     RequestKind::WriteKeys,
     RequestKind::ResumeStall,
     RequestKind::UploadChunks,
@@ -15,6 +15,7 @@ pub(crate) const OF_OTHER_SWARMS: [RequestKind; 7] = [
     RequestKind::RemoveLeaf,
     RequestKind::RestoreLeaves,
     RequestKind::DismissHold,
+    RequestKind::FinishRestore,
 ];
 
 impl Operator {
@@ -70,6 +71,7 @@ impl Operator {
             | RequestKind::UploadChunks
             | RequestKind::ResumeStall
             | RequestKind::DismissHold
+            | RequestKind::FinishRestore
             | RequestKind::GrantLeaf
             | RequestKind::RemoveLeaf
             | RequestKind::RestoreLeaves => unreachable!("another swarm sends this request"),

@@ -165,8 +165,8 @@ pub(crate) struct SetArgs {
     /// Key to write
     #[arg(value_parser = parse_key)]
     pub(crate) key: String,
-    /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin. A value that looks like an
-    /// option must follow `--`
+    /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin. After `--`,
+    /// every value is text, even `-` or one that looks like an option
     #[arg(allow_hyphen_values = true, required_unless_present = "file")]
     pub(crate) value: Option<String>,
     /// Read the value from this file. One trailing line ending is removed, unless --bytes is given
@@ -242,13 +242,13 @@ pub(crate) struct BackupArgs {
     #[arg(default_value = "")]
     pub(crate) prefix: Prefix,
     /// Write to this file, which only its owner can read. An existing file is replaced only after success, and not if it
-    /// has over twice as many keys without a TTL [default: stdout]
+    /// is from another cluster, or has over twice as many keys without a TTL [default: stdout]
     #[arg(short, long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) output: Option<PathBuf>,
     /// Include the token revocations in the backup of a prefix too. Restoring them requires the admin role
     #[arg(id = "revocations", long = "revocations")]
     pub(crate) include_revocations: bool,
-    /// Export the keys even if the node is missing data, and replace the file even if it has many more keys
+    /// Succeed even if the node is missing data or the prefix has no keys, and replace a file that --output would keep
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]

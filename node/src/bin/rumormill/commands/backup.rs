@@ -14,18 +14,21 @@ use crate::os::files::make_stdout_private;
 use crate::os::signals::StopSignals;
 use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{
-    client, count_with_noun, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix,
-    wait_for_sync,
+    client, count_with_noun, explain_client_error, for_each_entry_page, has_problem_type,
+    scope_hiding_part_of_prefix, wait_for_sync,
 };
+use crate::support::exit::ExitError;
 use crate::support::output::print_streaming;
 use crate::support::terminal::Progress;
 use anyhow::{Context, bail, ensure};
-use output::BackupFile;
-use rumormill_agent::backup::{BackupOptions, BackupSource, BackupSummary, StoredEntry, write_backup};
+use output::{BackupFile, Exported};
+use rumormill_agent::backup::{
+    BackupOptions, BackupSource, BackupSummary, MarkWriter, StoredEntry, write_backup,
+};
 use rumormill_agent::fleet::ChunkHash;
 use rumormill_api::StatusView;
 use rumormill_api::leaves::LeafRecords;
-use rumormill_api::prefix::wildcard_hint;
+use rumormill_api::restores::Lineage;
 use rumormill_node::client::{Client, query_value};
 use std::io::{IsTerminal, stdout};
 use std::path::Path;
@@ -41,7 +44,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         }
         _ => {
             make_stdout_private();
-            export(&client, args, print_streaming).await?.0
+            export(&client, args, print_streaming).await?.summary
         }
     };
     report(&summary, args);
@@ -52,23 +55,22 @@ async fn back_up_to_file(path: &Path, client: &Client, args: &BackupArgs) -> any
     // Without a handler, a signal would leave the temporary file behind.
     let mut stops = StopSignals::new()?;
     let mut file = BackupFile::create(path)?;
-    let (summary, prefixes) = tokio::select! {
+    let exported = tokio::select! {
         exported = export(client, args, |lines| file.write(lines)) => exported?,
         () = stops.next() => bail!("the command was interrupted"),
     };
     if !args.force {
-        file.require_no_mass_loss(summary.permanent_key_count, &prefixes)?;
+        file.require_no_loss(&exported)?;
     }
-    file.finish(summary.key_count > 0)?;
-    Ok(summary)
+    file.finish(exported.summary.key_count > 0)?;
+    Ok(exported.summary)
 }
 
-/// Also returns the prefixes of the keys that the backup covers.
 async fn export(
     client: &Client,
     args: &BackupArgs,
-    output: impl FnMut(&str) -> anyhow::Result<()>,
-) -> anyhow::Result<(BackupSummary, Vec<String>)> {
+    mut output: impl FnMut(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<Exported> {
     // On a terminal, the output itself shows the progress.
     let shows_progress = args.output.is_some() || !stdout().is_terminal();
     let progress = shows_progress.then(|| Progress::start_counter("backing up", None));
@@ -84,7 +86,15 @@ async fn export(
     }
     let includes_revocations = args.include_revocations || (prefix.is_empty() && !is_scoped);
     let options = BackupOptions { prefix, includes_revocations, is_scoped };
-    let summary = write_backup(&source, options, output).await?;
+    let lineage = read_lineage(client).await?;
+    let mut marks = MarkWriter::new(lineage.as_ref().map(|lineage| lineage.own.clone()).unwrap_or_default());
+    let summary = write_backup(&source, options, |lines| output(&marks.pass(lines))).await?;
+    if summary.key_count == 0 && !prefix.is_empty() && !args.force {
+        return Err(ExitError::not_found(format!(
+            "no key starts with '{prefix}', so there is no backup; the argument is a prefix, and --output names the file. \
+             If the prefix may have no keys, pass --force"
+        )));
+    }
 
     let after: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(
@@ -106,7 +116,18 @@ async fn export(
         Some(scope) => scope.iter().filter(|allowed| allowed.starts_with(prefix)).cloned().collect(),
         None => vec![prefix.to_owned()],
     };
-    Ok((summary, prefixes))
+    // Only the output of a command that succeeds gets its last line.
+    output(&marks.finish())?;
+    Ok(Exported { summary, prefixes, lineage })
+}
+
+/// Returns `None` for a node of 0.8.0.
+async fn read_lineage(client: &Client) -> anyhow::Result<Option<Lineage>> {
+    match client.get("lineage").await {
+        Ok(lineage) => Ok(Some(lineage)),
+        Err(error) if has_problem_type(&error, "no-such-route") => Ok(None),
+        Err(error) => Err(explain_client_error(error)),
+    }
 }
 
 /// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
@@ -154,12 +175,6 @@ fn report(summary: &BackupSummary, args: &BackupArgs) {
         counts.push(count_with_noun(summary.revocation_count, "revocation"));
     }
     eprintln!("backed up {}", counts.join(", "));
-    let prefix = args.prefix.as_str();
-    if summary.key_count == 0 && !prefix.is_empty() && wildcard_hint(prefix).is_none() {
-        eprintln!(
-            "warning: no key starts with '{prefix}'; the argument is a prefix, and --output names the file"
-        );
-    }
 }
 
 /// Reads a backup through the HTTP API.

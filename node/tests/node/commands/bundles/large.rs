@@ -354,8 +354,13 @@ fn backup_restores_a_large_bundle_only_with_all_chunks() {
     let target = machine("large-restore");
     let (all_but_last, _) = backup.trim_end().rsplit_once('\n').expect("several lines");
     target.write("truncated", all_but_last);
-    target.fails("rumormill restore truncated --dry-run", 1, "neither the file nor the node has all chunks");
-    target.fails("rumormill restore truncated", 1, "1 key could not be written");
+    target.fails("rumormill restore truncated", 2, "cut off");
+    target.fails(
+        "rumormill restore truncated --import --dry-run",
+        1,
+        "neither the file nor the node has all chunks",
+    );
+    target.fails("rumormill restore truncated --import", 1, "1 key could not be written");
     target.fails("rumormill get shop/conf", 3, "");
     assert_eq!(target.run("rumormill get other"), "1\n");
     target.write("damaged", &backup.replacen(r#""value":"H4sI"#, r#""value":"H4sJ"#, 1));

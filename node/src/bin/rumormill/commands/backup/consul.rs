@@ -174,5 +174,6 @@ fn to_backup_line(entry: &ConsulEntry, bytes: &[u8]) -> Result<BackupLine, Strin
         value: Json(value.to_raw()),
         expires_us: None,
         binary: matches!(value, Value::Bytes(_)),
+        mark: None,
     })
 }

@@ -4,6 +4,8 @@ use super::source::Source;
 use crate::support::connect::count_with_noun;
 use crate::support::locked_file::resolve_replaceable_file;
 use anyhow::{Context, anyhow, bail, ensure};
+use rumormill_agent::backup::BackupSummary;
+use rumormill_api::restores::Lineage;
 use rumormill_node::atomic_file::{self, Draft, PRIVATE};
 use std::fs::{self, File};
 use std::io::Write;
@@ -13,6 +15,15 @@ pub(super) struct BackupFile {
     file: File,
     draft: Draft,
     target: PathBuf,
+}
+
+/// Describes a new backup.
+pub(super) struct Exported {
+    pub(super) summary: BackupSummary,
+    /// The prefixes of the keys that it covers.
+    pub(super) prefixes: Vec<String>,
+    /// `None` if the node does not report it.
+    pub(super) lineage: Option<Lineage>,
 }
 
 impl BackupFile {
@@ -31,13 +42,10 @@ impl BackupFile {
         self.file.write_all(lines.as_bytes()).context("failed to write the file")
     }
 
-    /// Fails if the previous file has, or may have, over twice as many keys without a TTL, or a key outside the `prefixes` of the
-    /// new backup. A scheduled backup of a cluster that has lost its data would otherwise destroy the only copy.
-    pub(super) fn require_no_mass_loss(
-        &self,
-        permanent_key_count: u64,
-        prefixes: &[String],
-    ) -> anyhow::Result<()> {
+    /// Fails if the previous file may have data that the new backup lacks by accident. A scheduled backup of a cluster that has lost its
+    /// data would otherwise destroy the only copy.
+    pub(super) fn require_no_loss(&self, new: &Exported) -> anyhow::Result<()> {
+        let Exported { summary: BackupSummary { permanent_key_count, .. }, prefixes, lineage } = new;
         if !self.has_predecessor() {
             return Ok(());
         }
@@ -59,6 +67,12 @@ impl BackupFile {
             "the previous file was kept, because it has {} without a TTL, and the node has {permanent_key_count}; if the cluster \
              has lost its data, restore that file; otherwise --force replaces it",
             count_with_noun(previous_count, "key")
+        );
+        let cluster = &previous.backup.marks.cluster;
+        ensure!(
+            cluster.is_empty() || lineage.as_ref().is_none_or(|lineage| lineage.continues(cluster)),
+            "the previous file was kept, because it is a backup of another cluster; if this cluster has lost its data, restore that \
+             file without --import; otherwise check --url, choose another file, or pass --force to replace it"
         );
         Ok(())
     }

@@ -25,9 +25,6 @@ use std::path::Path;
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let source = read_source(args)?;
     let backup = &source.backup;
-    if backup.key_count() == 0 && backup.leaves.is_empty() && source.skipped_keys.is_empty() {
-        eprintln!("warning: the file contains no keys; check that the backup has succeeded");
-    }
     for key in backup.keys.iter().filter(|key| key.has_several_kinds()) {
         eprintln!(
             "warning: '{}' has several kinds, and `get` returns only the {}; to keep one, delete the key and write it again",
@@ -82,8 +79,22 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
 
 fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
     let path = args.file.as_deref().unwrap_or(Path::new("-"));
-    Source::read(path, args.skip_unsupported)
-        .map_err(|why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path))))
+    let refuse = |why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path)));
+    let source = Source::read(path, args.skip_unsupported).map_err(refuse)?;
+    let backup = &source.backup;
+    if backup.key_count() == 0 && backup.leaves.is_empty() && source.skipped_keys.is_empty() {
+        return Err(refuse("it contains no keys; check the command that has produced it".to_owned()));
+    }
+    // An import takes selected lines, but a prune would delete the keys of the others.
+    if !args.import || args.prune.is_some() {
+        backup.marks.check().map_err(|missing| {
+            refuse(format!(
+                "{missing}; use a complete copy, or pass --import without --prune to write only these lines. If you have removed lines on \
+                 purpose, also remove the field \"backup\" from the first and the last line"
+            ))
+        })?;
+    }
+    Ok(source)
 }
 
 /// Explains what happens to the data of a cluster that this node joins only after the restore.

@@ -4,7 +4,9 @@ use super::rollouts;
 use crate::commands::leaf::explain_leaf_error;
 use crate::commands::{aborts, delete};
 use crate::support::chunks::{ChunkError, RemoteChunks};
-use crate::support::connect::{CONCURRENCY, Method, explain_client_error, for_each_entry_page};
+use crate::support::connect::{
+    CONCURRENCY, Method, explain_client_error, for_each_entry_page, has_problem_type,
+};
 use crate::support::terminal::Progress;
 use anyhow::{anyhow, bail, ensure};
 use hyper::{StatusCode, header};
@@ -20,7 +22,8 @@ use rumormill_api::exact::{Json, SetBody, SetChange};
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
 use rumormill_api::prefix::common_prefix;
 use rumormill_api::restores::{
-    AS_WRITTEN_HEADER, AppendBody, BatchResults, RegisterBatch, RestoreStart, RestoredRegister,
+    AS_WRITTEN_HEADER, AppendBody, BatchResults, ClusterId, RegisterBatch, RestoreSource, RestoreStart,
+    RestoredRegister,
 };
 use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, RevokeBody, SetKind};
@@ -178,6 +181,23 @@ impl RestoreTarget for Restorer<'_> {
             // A token that may not write fails at the first missing key, with a more specific message.
             Some(StatusCode::FORBIDDEN) => Ok(()),
             _ => Err(explain_client_error(error).context("failed to begin the restore; nothing was written")),
+        }
+    }
+
+    async fn finish(&self, source: &[ClusterId]) -> anyhow::Result<()> {
+        let mut body = RestoreSource::default();
+        body.cluster = source.to_vec();
+        match self.client.send::<IgnoredAny>(Method::POST, "lineage", Some(&body)).await {
+            Ok(_) => Ok(()),
+            // Without the record, `backup --output` only keeps more files. A token that may not write has found all keys unchanged.
+            Err(error)
+                if has_problem_type(&error, "no-such-route")
+                    || error.status() == Some(StatusCode::FORBIDDEN) =>
+            {
+                Ok(())
+            }
+            Err(error) => Err(explain_client_error(error)
+                .context("failed to record the restore after all keys were written; run the command again")),
         }
     }
 

@@ -108,6 +108,7 @@ fn restore_reaches_a_mixed_cluster(released: &Binary, current: &Binary) -> Resul
     let lost = Node::start(current, "lost", &[])?;
     lost.write("restored", 10)?;
     let backup = current.home().join("lost.jsonl");
+    let marked = lost.run("backup")?;
     fs::write(&backup, lost.backup()?)?;
     let restore = format!("restore {}", backup.display());
     let inspection = Node::start(released, "inspection", &[])?;
@@ -115,10 +116,12 @@ fn restore_reaches_a_mixed_cluster(released: &Binary, current: &Binary) -> Resul
     wait_for_same_keys(&[lost, inspection], 11)?;
 
     let first = Node::start(current, "a", &[])?;
+    fs::write(&backup, marked)?;
     first.run(&restore)?;
     let second = Node::start(released, "b", &["--join", first.url()])?;
     let nodes = [Node::start(current, "c", &["--join", second.url()])?, first, second];
     wait_for_cluster(&nodes)?;
     wait_for_same_keys(&nodes, 11)?;
-    Ok("the released version restores a current backup, and joins a restored cluster".to_owned())
+    Ok("the released version restores a current backup without its marks, and joins a restored cluster"
+        .to_owned())
 }

@@ -1,7 +1,9 @@
 //! Nodes of any version, which are controlled through their own command line.
 
 use anyhow::Context;
-use rumormill_testkit::{Binary, Process, consecutive_ports, loopback, remove_inherited_settings, wait_for};
+use rumormill_testkit::{
+    Binary, Process, consecutive_ports, loopback, remove_inherited_settings, wait_for, without_marks,
+};
 use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
@@ -111,9 +113,9 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the output of `backup`.
+    /// Returns the output of `backup`, in the format that both versions read.
     pub(crate) fn backup(&self) -> anyhow::Result<String> {
-        self.run("backup")
+        Ok(without_marks(&self.run("backup")?))
     }
 }
 
