@@ -250,7 +250,7 @@ pub struct CheckBody {
     /// Whether a gRPC check uses TLS. Defaults to false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<bool>,
-    /// Whether an HTTP check follows up to five redirects on the same scheme, host and port. Defaults to false.
+    /// By default, an HTTP check follows up to five redirects on the same scheme, host and port. With `false`, it follows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow_redirects: Option<bool>,
 }

@@ -116,7 +116,7 @@ pub struct MachineReport {
     /// Whether the machine has its place, and waits for the admission of another attempt or prepares the files for one.
     #[serde(default)]
     pub is_starting: bool,
-    /// The keys that a template names and that the node does not have. For a leaf, `has_partial_data` is set if one of them is
+    /// From a consumer of 0.8.0, the keys that a template names and that the node does not have. For a leaf, `has_partial_data` is set if one of them is
     /// a set or a counter, or if they exceed 32 keys or 2,048 bytes. Members do not store them.
     #[serde(default)]
     pub absent_keys: Vec<String>,

@@ -5,6 +5,7 @@ use super::lookup::{self, LookupError};
 use super::policy::{CheckPolicy, Forbidden};
 use super::redirect;
 use super::tls::{self, TlsError};
+use hyper::{Request, Uri};
 use rumormill_agent::services::network_checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use rumormill_replica::net::{resolver, tcp};
@@ -158,22 +159,29 @@ async fn connect_and_probe(
     let mut redirects = 0;
     loop {
         let response = http::send(request.clone(), stream).await.map_err(ProbeError::Http)?;
-        if !http.follows_redirects || !response.status.is_redirection() {
+        if http.follows_redirects == Some(false) || !response.status.is_redirection() {
             return Ok(outcome_of_response(&response, source));
         }
-        let status = response.status.as_u16();
-        let (301 | 302 | 303 | 307 | 308, Some(location)) = (status, &response.location) else {
-            return Err(ProbeError::InvalidRedirect { status });
+        let url = http.uri().map_err(ProbeError::InvalidTarget)?;
+        *request.uri_mut() = match redirected_path(&url, &request, &response) {
+            Ok(path) => path,
+            Err(error) if http.follows_redirects == Some(true) => return Err(error),
+            Err(_) => return Ok(outcome_of_response(&response, source)),
         };
         redirects += 1;
         if redirects > REDIRECTS_MAX {
-            return Err(ProbeError::TooManyRedirects { status });
+            return Err(ProbeError::TooManyRedirects { status: response.status.as_u16() });
         }
-        let url = http.uri().map_err(ProbeError::InvalidTarget)?;
-        let next = redirect::next_path(&url, &request, location);
-        *request.uri_mut() = next.ok_or(ProbeError::ForeignRedirect { status })?;
         stream = connect(target, addresses, source).await?;
     }
+}
+
+fn redirected_path(url: &Uri, request: &Request<String>, response: &Response) -> Result<Uri, ProbeError> {
+    let status = response.status.as_u16();
+    let (301 | 302 | 303 | 307 | 308, Some(location)) = (status, &response.location) else {
+        return Err(ProbeError::InvalidRedirect { status });
+    };
+    redirect::next_path(url, request, location).ok_or(ProbeError::ForeignRedirect { status })
 }
 
 async fn connect(
@@ -199,9 +207,10 @@ fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome 
     let outcome = match (status, source) {
         (200..300, _) | (300..400, CheckOrigin::Declared { .. }) => return Outcome::new(Health::Up, cause),
         // The health of the redirect's destination is unknown.
-        (300..400, CheckOrigin::Registered { .. }) => {
-            Outcome::new(Health::Down, format!("{cause}: redirects are not followed; register the final URL"))
-        }
+        (300..400, CheckOrigin::Registered { .. }) => Outcome::new(
+            Health::Down,
+            format!("{cause}: this redirect is not followed; register the final URL"),
+        ),
         (429, _) => Outcome::new(Health::Degraded, cause),
         _ => Outcome::new(Health::Down, cause),
     };

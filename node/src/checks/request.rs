@@ -106,7 +106,7 @@ pub fn parse_http_options(body: &CheckBody) -> Result<Option<HttpTarget>, String
     };
     http.server_name.clone_from(&body.server_name);
     http.skip_verify = body.skip_verify.unwrap_or(false);
-    http.follows_redirects = body.follow_redirects.unwrap_or(false);
+    http.follows_redirects = body.follow_redirects;
     Ok(Some(http))
 }
 

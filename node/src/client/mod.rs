@@ -21,5 +21,7 @@ pub use reconnect::{RECONNECT_PAUSE, retry_connecting};
 pub(crate) use requests::NODE;
 pub use requests::{Client, RESPONSE_BYTES_MAX, key_path, query_value};
 pub use timeouts::RESPONSE_TIMEOUT;
-pub(crate) use watch::{KEEP_ALIVE_INTERVAL, declare_limit, requested_parts};
+pub(crate) use watch::{
+    KEEP_ALIVE_INTERVAL, declare_limit, declare_omitted_parts, requested_parts, requests_omitted_parts,
+};
 pub use watch::{WatchItem, WatchStream};

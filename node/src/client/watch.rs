@@ -21,13 +21,37 @@ const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_sec
 /// The header of a stream that has only a part of the requested data. It lists the included key prefixes or members.
 const LIMITED_TO: HeaderName = HeaderName::from_static("rumormill-limited-to");
 
+/// In a request, this header asks a leaf for the keys that it omits because of their kind. The response lists them in the same header.
+const OMITTED: HeaderName = HeaderName::from_static("rumormill-omitted");
+
 /// The header of a request for only some of the keys under its prefix. It lists their prefixes.
 const ONLY: HeaderName = HeaderName::from_static("rumormill-only");
 
 /// Marks the response to a watch as [limited](WatchStream::limited_to) to `parts`.
 pub(crate) fn declare_limit(parts: &[String], headers: &mut HeaderMap) {
-    let value = HeaderValue::try_from(encode_list(parts)).expect("percent-encoded text is ASCII");
-    headers.insert(LIMITED_TO, value);
+    headers.insert(LIMITED_TO, to_header_value(parts));
+}
+
+/// Returns `true` if the client of a watch has asked for its [omitted parts](WatchStream::omitted_parts).
+pub(crate) fn requests_omitted_parts(headers: &HeaderMap) -> bool {
+    headers.contains_key(OMITTED)
+}
+
+pub(crate) fn declare_omitted_parts(parts: &[String], headers: &mut HeaderMap) {
+    // A list cannot contain the empty prefix, so an empty one stands for it.
+    if parts.iter().any(String::is_empty) {
+        headers.insert(OMITTED, to_header_value(&[]));
+    } else if !parts.is_empty() {
+        headers.insert(OMITTED, to_header_value(parts));
+    }
+}
+
+fn parse_omitted_parts(value: &HeaderValue) -> Vec<String> {
+    if value.is_empty() { vec![String::new()] } else { parse_list(value) }
+}
+
+fn to_header_value(parts: &[String]) -> HeaderValue {
+    HeaderValue::try_from(encode_list(parts)).expect("percent-encoded text is ASCII")
 }
 
 /// Returns the prefixes to which a client has narrowed its watch, if it has.
@@ -72,7 +96,7 @@ impl Client {
     #[doc(hidden)]
     pub async fn follow_if_ready(&self, path: &str, only: &[String]) -> Result<WatchStream, ClientError> {
         self.request(Method::GET, "/readyz", &[], None).await?;
-        let stream = self.open_stream(path, only, None).await?;
+        let stream = self.open_stream(path, Some(only), None).await?;
         // Check again, because the node may have restarted between the two requests.
         self.request(Method::GET, "/readyz", &[], None).await?;
         Ok(stream)
@@ -83,19 +107,23 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn subscribe(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        self.open_stream(path, &[], after).await
+        self.open_stream(path, None, after).await
     }
 
+    /// `only` is `None` unless the caller keeps a copy of the keys, and so must know which ones a leaf omits.
     async fn open_stream(
         &self,
         path: &str,
-        only: &[String],
+        only: Option<&[String]>,
         after: Option<&str>,
     ) -> Result<WatchStream, ClientError> {
         let mut headers = Vec::from_iter(after.map(|id| (HeaderName::from_static("last-event-id"), id)));
-        let encoded = encode_list(only);
-        if !only.is_empty() {
+        let encoded = encode_list(only.unwrap_or_default());
+        if !encoded.is_empty() {
             headers.push((ONLY, &encoded));
+        }
+        if only.is_some() {
+            headers.push((OMITTED, "true"));
         }
         let (response, _) = self.request(Method::GET, &format!("/api/v1/{path}"), &headers, None).await?;
         let client = self.clone();
@@ -104,9 +132,10 @@ impl Client {
         Ok(WatchStream {
             client,
             path,
-            only: only.to_vec(),
+            only: only.map(<[String]>::to_vec),
             last_event_id: position,
             limited_to: response.headers().get(LIMITED_TO).map(parse_list),
+            omitted_parts: response.headers().get(OMITTED).map(parse_omitted_parts).unwrap_or_default(),
             body: response.into_body(),
             buffer: Vec::new(),
             partial_event: PartialEvent::default(),
@@ -128,10 +157,11 @@ pub enum WatchItem {
 pub struct WatchStream {
     client: Client,
     path: String,
-    only: Vec<String>,
+    only: Option<Vec<String>>,
     /// The ID of the last event, or of the position at which the stream started.
     last_event_id: Option<String>,
     limited_to: Option<Vec<String>>,
+    omitted_parts: Vec<String>,
     body: Incoming,
     buffer: Vec<u8>,
     partial_event: PartialEvent,
@@ -157,6 +187,12 @@ impl WatchStream {
         self.limited_to.as_deref()
     }
 
+    /// Returns the prefixes under which a leaf omits keys because of their kind.
+    #[doc(hidden)]
+    pub fn omitted_parts(&self) -> &[String] {
+        &self.omitted_parts
+    }
+
     /// Reconnects and continues after the last received event.
     ///
     /// # Errors
@@ -167,7 +203,7 @@ impl WatchStream {
     }
 
     pub(super) async fn reopen(&self) -> Result<Self, ClientError> {
-        self.client.open_stream(&self.path, &self.only, self.last_event_id.as_deref()).await
+        self.client.open_stream(&self.path, self.only.as_deref(), self.last_event_id.as_deref()).await
     }
 
     /// Waits for the next item. Returns `None` when the node ends the stream.

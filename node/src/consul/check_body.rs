@@ -158,7 +158,7 @@ fn parse_http_target(url: &str, fields: &BodyFields) -> Result<Target, Error> {
         None => HttpTarget::new(url),
     };
     http.uses_head_method = method == "HEAD";
-    http.follows_redirects = !fields.has_nonzero_value("DisableRedirects");
+    http.follows_redirects = Some(!fields.has_nonzero_value("DisableRedirects"));
     for (name, values) in fields.get::<BTreeMap<String, Option<Vec<String>>>>("Header")? {
         for value in values.unwrap_or_default() {
             http.add_header(&name, &value).map_err(|why| unusable(format!("invalid field Header: {why}")))?;

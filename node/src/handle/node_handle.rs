@@ -5,7 +5,7 @@ use crate::checks::policy::CheckPolicy;
 use crate::observability::log::LogControl;
 use crate::runtime::budget::{MemoryBudget, UnsentResponses};
 use crate::runtime::disk::{CommitHandle, FlushError};
-use crate::runtime::logic::{CallAgent, StoreCaller, StoreDriver};
+use crate::runtime::logic::{CallAgent, OmittedKeys, StoreCaller, StoreDriver};
 use crate::runtime::rate_limits::RateLimits;
 use crate::trust::leaf::FleetKeys;
 use rumormill_agent::Agent;
@@ -90,6 +90,7 @@ pub(crate) struct NodeShared {
     pub(crate) fleet_keys: Option<FleetKeys>,
     /// The keys that the node has copied. `None` unless it is a leaf.
     pub(crate) mirrored_scope: Option<watch::Receiver<Option<Scope>>>,
+    pub(crate) omitted_keys: watch::Receiver<OmittedKeys>,
     pub(crate) caller: StoreCaller,
     /// The budget for pages that contain a large set.
     pub(crate) large_page_budget: MemoryBudget,

@@ -2,7 +2,7 @@
 //! invalid requests in that format.
 
 use crate::handle::leaves::NotMirrored;
-use crate::handle::{ForgetNodeError, JoinError, LogError, NodeHandle, TuneError};
+use crate::handle::{ForgetNodeError, JoinError, LogError, TuneError};
 use crate::history::UsableTimes;
 use crate::read::ReadInterrupted;
 use crate::runtime::disk::FlushError;
@@ -96,9 +96,8 @@ impl From<NotMirrored> for Failure {
     }
 }
 
-pub(crate) fn no_such_key(key: &str, node: &NodeHandle) -> Failure {
-    let limit = if node.is_leaf() { ", which is a leaf and mirrors only registers" } else { "" };
-    let detail = format!("the key '{key}' does not exist on this node{limit}");
+pub(crate) fn no_such_key(key: &str) -> Failure {
+    let detail = format!("the key '{key}' does not exist on this node");
     problem(StatusCode::NOT_FOUND, "no-such-key", "No such key", detail)
 }
 

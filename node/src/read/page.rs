@@ -43,6 +43,10 @@ impl KeySelection {
         Self { prefixes: prefixes.into(), ..self }
     }
 
+    pub(crate) fn parts(&self) -> Arc<[String]> {
+        self.prefixes.clone()
+    }
+
     /// Returns `true` if no key can be in the selection.
     pub(crate) fn is_empty(&self) -> bool {
         self.prefixes.is_empty()

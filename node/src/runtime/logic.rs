@@ -14,12 +14,17 @@ use rumormill_api::Protection;
 use rumormill_api::access::Scope;
 use rumormill_api::stopped::Stopped;
 use rumormill_core::engine::{Notice, SyncState};
+use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Input, Instant, LinkId, Store};
 use rumormill_replica::driver::{Driver, DriverHandle, Logic};
 use rumormill_replica::trust::KeyProofs;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
+
+/// The sets, counters and multi-value registers in the grant of a leaf.
+pub(crate) type OmittedKeys = Arc<BTreeSet<Key>>;
 
 pub(crate) type StoreDriver = Driver<NodeLogic>;
 pub(crate) type StoreCaller = DriverHandle<NodeLogic>;
@@ -44,6 +49,7 @@ pub(crate) struct NodeLogic {
     pub(crate) leaf_queues: BTreeMap<SessionId, mpsc::Sender<Bytes>>,
     pub(crate) uplink_outputs: mpsc::UnboundedSender<UplinkOutput>,
     pub(crate) mirrored_scope: watch::Sender<Option<Scope>>,
+    pub(crate) omitted_keys: watch::Sender<OmittedKeys>,
 }
 
 impl NodeLogic {
@@ -126,6 +132,11 @@ impl Logic for NodeLogic {
         }
         if self.mirrored_scope.borrow().as_ref() != self.agent.mirrored_scope() {
             self.mirrored_scope.send_replace(self.agent.mirrored_scope().cloned());
+        }
+        if let Some(omitted) = self.agent.omitted_keys()
+            && !Arc::ptr_eq(omitted, &self.omitted_keys.borrow())
+        {
+            self.omitted_keys.send_replace(omitted.clone());
         }
         self.gate.update(&self.agent);
         self.events.on_drained(self.agent.engine());

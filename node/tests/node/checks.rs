@@ -100,7 +100,7 @@ async fn instance_has_the_worst_result_of_its_checks() {
         let web = wait_for_health(&node, health, &format!("HTTP {status}")).await;
         assert!(!json!(web).to_string().contains("body"), "{web:?}");
     }
-    assert!(!site.requests().concat().contains("/moved"));
+    assert!(site.requests().concat().contains("/moved"));
     let forged = post(&node, "heartbeat", json!({ "check": "service:web:1", "health": "up" })).await;
     check_problem(&forged, 404, "no-such-check", "service:web:1");
 
@@ -167,7 +167,7 @@ async fn saved_check_runs_only_while_the_current_setting_allows_it() {
     let check = json!({ "http": site.url(), "interval_ms": 3_600_000, "timeout_ms": 60_000 });
     register(&first, json!({ "name": "web", "persist": true, "checks": [check] })).await;
     wait_for_health(&first, Health::Up, "HTTP 200").await;
-    first.shutdown().await;
+    first.shutdown_now().await;
 
     for (builder, health, reason, requests) in [
         (node("a"), Health::Down, "set check_networks", 1),
@@ -177,7 +177,7 @@ async fn saved_check_runs_only_while_the_current_setting_allows_it() {
         let node = builder.data_dir(&directory).start().await.expect("start");
         wait_for_health(&node, health, reason).await;
         assert_eq!(site.requests().len(), requests);
-        node.shutdown().await;
+        node.shutdown_now().await;
     }
 }
 

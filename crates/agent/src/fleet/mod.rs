@@ -34,9 +34,7 @@ pub use chunks::{
     retained_manifests, stored_chunks,
 };
 pub use deploy::{KEYS_MAX, PATH_BYTES_MAX};
-pub use installer::{
-    DataGaps, Installer, InstallerConfig, Journal, Release, Step, StepError, StoredReleases,
-};
+pub use installer::{Installer, InstallerConfig, Journal, Release, Step, StepError, StoredReleases};
 pub use leaf_hub::{HubOutput, LeafRefusal, SessionId};
 pub use leaf_uplink::{ConnectionId, Redial, UplinkInput, UplinkOutput};
 pub use rollouts::{

@@ -1,6 +1,6 @@
-//! Reads a command's arguments. Flags override environment variables, which override the file of `--node-config`.
+//! Reads a command's arguments. Flags override environment variables. A node's file ranks just below the flag or the variable that names it.
 
-use crate::args::{Args, NODE_CONFIG, mistakes};
+use crate::args::{Args, NODE_CONFIG, NODE_CONFIG_VARIABLE, mistakes};
 use crate::config::{self, InvalidConfig, Settings};
 use crate::support::connect::NODE_CONFIG_IN_USE;
 use clap::parser::ValueSource;
@@ -29,16 +29,27 @@ pub(crate) fn parse() -> anyhow::Result<Args> {
     if let Err(error) = mistakes::require_units(command, options, &words) {
         error.exit();
     }
+    let mut ignored_variables = variables_against_flags(options);
+    let mut defaults = Defaults::new();
     if let Ok(Some(path)) = options.try_get_one::<PathBuf>(NODE_CONFIG) {
         let settings = config::load_connection_settings(path).map_err(InvalidConfig::into_error)?;
         let stated_ids = options_stated_in_file(&settings);
-        let defaults = connection_defaults(settings, options);
-        for id in stated_ids {
+        if source_of(NODE_CONFIG, options) == Some(ValueSource::CommandLine) {
+            ignored_variables.extend(&stated_ids);
+        }
+        defaults = connection_defaults(settings, |id| match source_of(id, options) {
+            Some(ValueSource::EnvVariable) => !ignored_variables.contains(&id),
+            source => source == Some(ValueSource::CommandLine),
+        });
+        for id in stated_ids.into_iter().filter(|id| !ignored_variables.contains(id)) {
             warn_of_overriding_variable(id, command, options, &defaults);
         }
         NODE_CONFIG_IN_USE.get_or_init(|| path.clone());
+    }
+    ignored_variables.retain(|id| source_of(id, options) == Some(ValueSource::EnvVariable));
+    if !defaults.is_empty() || !ignored_variables.is_empty() {
         let program = without_empty_variables(Args::command());
-        matches = with_defaults(program, &defaults).get_matches();
+        matches = with_defaults(program, &defaults, &ignored_variables).get_matches();
     }
     Ok(Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
 }
@@ -59,7 +70,14 @@ fn selected_command<'a>(command: &'a Command, matches: &'a ArgMatches) -> (&'a C
     selected_command(subcommand, options)
 }
 
-fn connection_defaults(settings: Settings, options: &ArgMatches) -> Defaults {
+/// Returns the IDs of the options whose variables would leave a flag without effect.
+fn variables_against_flags(options: &ArgMatches) -> Vec<&'static str> {
+    let is_flag = |id| source_of(id, options) == Some(ValueSource::CommandLine);
+    if is_flag("key_file") || is_flag("insecure") { vec!["token", "insecure"] } else { Vec::new() }
+}
+
+/// `is_explicit` returns `true` for the ID of an option that overrides the file.
+fn connection_defaults(settings: Settings, is_explicit: impl Fn(&'static str) -> bool) -> Defaults {
     let mut defaults = Defaults::new();
     defaults.insert("url", OsStr::new(local_url(&settings.listen).leak()));
     defaults.insert("cluster", OsStr::new(settings.cluster.leak()));
@@ -67,7 +85,7 @@ fn connection_defaults(settings: Settings, options: &ArgMatches) -> Defaults {
         defaults.insert("key_file", path.into_os_string().leak());
     }
     // The file must not turn off TLS for another node, or for a cluster key that the user has selected.
-    if settings.insecure && !is_explicit("url", options) && !is_explicit("key_file", options) {
+    if settings.insecure && !is_explicit("url") && !is_explicit("key_file") {
         defaults.insert("insecure", OsStr::new("true"));
     }
     defaults
@@ -77,7 +95,7 @@ fn connection_defaults(settings: Settings, options: &ArgMatches) -> Defaults {
 fn options_stated_in_file(settings: &Settings) -> Vec<&'static str> {
     let is_stated = |key: &&str| settings.value_origins[*key].1 != config::DEFAULT;
     let mut ids = vec!["url"];
-    ids.extend(["cluster", "key_file"].into_iter().filter(is_stated));
+    ids.extend(["cluster", "key_file", "insecure"].into_iter().filter(is_stated));
     ids
 }
 
@@ -91,7 +109,7 @@ fn warn_of_overriding_variable(id: &str, command: &Command, options: &ArgMatches
         && let Some(from_file) = defaults.get(id).filter(|from_file| **from_file != value)
     {
         eprintln!(
-            "warning: {} overrides --node-config, so this command uses {} instead of {}; unset the variable to use the file",
+            "warning: {} overrides {NODE_CONFIG_VARIABLE}, so this command uses {} instead of {}; unset the variable to use the file",
             variable.display(),
             config::hide_credentials(&value.to_string_lossy()),
             from_file.display()
@@ -99,18 +117,24 @@ fn warn_of_overriding_variable(id: &str, command: &Command, options: &ArgMatches
     }
 }
 
-/// Returns `true` if the command has this option, and a flag or a variable has set it.
-fn is_explicit(id: &str, options: &ArgMatches) -> bool {
-    let has_value = options.ids().any(|present| present == id);
-    has_value && options.value_source(id) != Some(ValueSource::DefaultValue)
+/// Returns `None` if the command lacks this option, or it has no value.
+fn source_of(id: &str, options: &ArgMatches) -> Option<ValueSource> {
+    options.ids().find(|present| *present == id).and_then(|_| options.value_source(id))
 }
 
-fn with_defaults(command: Command, defaults: &Defaults) -> Command {
-    let set_default = |option: Arg| match defaults.get(option.get_id().as_str()) {
-        Some(value) => option.default_value(*value),
-        None => option,
+fn with_defaults(command: Command, defaults: &Defaults, ignored_variables: &[&str]) -> Command {
+    let adjust = |mut option: Arg| {
+        if ignored_variables.contains(&option.get_id().as_str()) {
+            option = option.env(None);
+        }
+        match defaults.get(option.get_id().as_str()) {
+            Some(value) => option.default_value(*value),
+            None => option,
+        }
     };
-    command.mut_args(set_default).mut_subcommands(|subcommand| with_defaults(subcommand, defaults))
+    command
+        .mut_args(adjust)
+        .mut_subcommands(|subcommand| with_defaults(subcommand, defaults, ignored_variables))
 }
 
 /// Returns the URL at which a program on the same machine reaches a node with this listen address.

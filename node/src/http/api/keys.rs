@@ -184,7 +184,7 @@ async fn key(
     known: ReadPreconditions,
 ) -> Result<Response, Failure> {
     let entry = reader.entry::<Entry>(&Key::new(&key)?).await?;
-    let entry = entry.ok_or_else(|| no_such_key(&key, reader.node()))?;
+    let entry = entry.ok_or_else(|| no_such_key(&key))?;
     known.evaluate(&entry)
 }
 
@@ -416,7 +416,7 @@ pub(in crate::http) async fn entry_of_kind(
 ) -> Result<Entry, Failure> {
     let key = Key::new(name)?;
     let entries: Vec<Entry> = reader.entries(&key).await?;
-    let existing = entries.first().ok_or_else(|| no_such_key(name, reader.node()))?.kind;
+    let existing = entries.first().ok_or_else(|| no_such_key(name))?.kind;
     let wanted = entries.into_iter().find(|entry| entry.kind == kind);
     wanted.ok_or_else(|| WriteError::WrongKind { key, existing }.into())
 }

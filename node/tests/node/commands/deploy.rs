@@ -221,16 +221,31 @@ fn ipv6_address_that_the_node_does_not_listen_on_causes_a_warning() {
     }
 }
 
+/// Returns the binary with the unit's environment, and the unit's flags of `run`.
+#[cfg(unix)]
+fn unit_command(credentials: &str) -> (Command, String) {
+    let line = text_after("ExecStart=/usr/bin/env ", UNIT)
+        .replace("/etc/rumormill/node.yaml", NODE_PATH)
+        .replace("${CREDENTIALS_DIRECTORY}", credentials);
+    let (assignment, flags) = line.split_once(" /usr/local/bin/rumormill run ").expect("the command");
+    let (name, value) = assignment.split_once('=').expect("a variable");
+    let mut command = rumormill(&[]);
+    command.env(name, value);
+    (command, flags.to_owned())
+}
+
 #[test]
 #[cfg(unix)]
 fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
-    let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
-        .replace("/etc/rumormill/node.yaml", NODE_PATH)
-        .replace("${CREDENTIALS_DIRECTORY}", &home().join("rumormill").display().to_string());
-    let (run, further) = command.split_once(' ').expect("arguments");
-    assert_eq!(run, "run");
-    let further: Vec<_> = further.split(' ').collect();
-    Process::start_by(rumormill(&[]), "service", "127.0.0.1:0", &further).holds("service", "alive");
+    for insecure in ["false", "true"] {
+        let (mut command, flags) = unit_command(&home().join("rumormill").display().to_string());
+        command.env("RUMORMILL_INSECURE", insecure);
+        let flags: Vec<_> = flags.split(' ').collect();
+        let node = Process::start_by(command, "service", "127.0.0.1:0", &flags);
+        let mut members = rumormill(&["members", "--url", &node.url]);
+        let members = members.env("RUMORMILL_INSECURE", insecure).output().expect("run the binary");
+        assert!(text(&members.stdout).contains("service"), "{members:?}");
+    }
 
     let usage_status =
         output(&["run", "--listen", "nowhere"]).status.code().expect("an exit code").to_string();
@@ -261,11 +276,8 @@ fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
 #[test]
 #[cfg(unix)]
 fn systemd_unit_does_not_start_without_its_key() {
-    let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
-        .replace("/etc/rumormill/node.yaml", NODE_PATH)
-        .replace("${CREDENTIALS_DIRECTORY}", "");
-    let mut command = rumormill(&command.split(' ').collect::<Vec<_>>());
-    command.args(["--listen", "127.0.0.1:0"]).stderr(Stdio::piped());
+    let (mut command, flags) = unit_command("");
+    command.args(["run", "--listen", "127.0.0.1:0"]).args(flags.split(' ')).stderr(Stdio::piped());
     let mut node = Running(command.spawn().expect("run the binary"));
     assert!(!until("the node to exit", || node.0.try_wait().expect("wait")).success());
     let stderr = std::io::read_to_string(node.0.stderr.take().expect("piped")).expect("UTF-8");

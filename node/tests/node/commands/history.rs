@@ -29,10 +29,8 @@ app/new   delete                           \"1\"
     );
     node.fails("rumormill rollback --prefix app/ --to yesterday", 2, "such as 90s");
     assert_eq!(node.run("rumormill get app/kept"), "2\n");
-    assert_eq!(
-        node.run(&format!("{rollback} --yes")),
-        format!("{plan}rolled back 3 keys; cannot restore 1 key\n")
-    );
+    node.fails(&format!("{rollback} --yes > report"), 1, "the rollback is partial");
+    assert_eq!(node.read("report"), format!("{plan}rolled back 3 keys; cannot restore 1 key\n"));
     assert_eq!(node.run("rumormill get app/kept; rumormill get app/gone"), "1\n1\n");
     node.fails("rumormill get app/new", 3, "does not exist");
 }

@@ -4,6 +4,7 @@ use rumormill_agent::fleet::leaf_protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
 use rumormill_node::leaf_uplink::{LeafFile, dial_hub};
+use rumormill_testkit::without_marks;
 use std::io::{Write, read_to_string};
 use std::net::TcpStream;
 
@@ -75,7 +76,7 @@ fn leaf_serves_only_its_prefixes_also_without_a_hub() {
     ] {
         hub.0.fails(&format!("rumormill {command} --url {url}"), 1, reason);
     }
-    hub.0.fails(&format!("rumormill get shop/count --url {url}"), 3, "mirrors only registers");
+    hub.0.fails(&format!("rumormill get shop/count --url {url}"), 1, "which a leaf does not receive");
     hub.0.run(&format!("rumormill join {url} || true"));
     assert_eq!(hub.0.node.member("shop-1"), None);
 
@@ -401,6 +402,7 @@ fn held_hub_serves_its_leaves_and_keeps_them_in_its_copy() {
     assert_eq!(backup.lines().count(), 3, "{backup}");
     hub.0.run(&format!("rumormill held discard --yes --url {}", seeded.url));
     until("the copy", || (!hub.0.run("ls data/discarded-*.jsonl || true").is_empty()).then_some(()));
-    assert_eq!(hub.0.run(&format!("{without_expiry} data/discarded-*.jsonl")), backup);
+    let copy = hub.0.run(&format!("{without_expiry} data/discarded-*.jsonl"));
+    assert_eq!(without_marks(&copy), without_marks(&backup));
     hub.0.run("rumormill restore --import data/discarded-*.jsonl; rumormill leaf list | grep till");
 }

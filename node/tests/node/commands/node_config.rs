@@ -70,14 +70,15 @@ fn rejection_names_the_setting_that_differs() {
 }
 
 #[test]
-fn variable_that_overrides_the_named_file_is_reported() {
+fn flags_override_variables_and_a_variable_that_overrides_a_file_is_reported() {
     let fixture = named_cluster("node-config-overridden");
     fixture.write("other.yaml", "cluster: prod\nkey_file: key\nlisten: 127.0.0.1:1");
-    for command in
-        ["rumormill set a 1 --node-config other.yaml", "RUMORMILL_NODE_CONFIG=other.yaml rumormill set a 1"]
-    {
-        let printed = fixture.run(&format!("{command} 2>&1"));
-        assert!(printed.starts_with("warning: RUMORMILL_URL overrides --node-config"), "{printed}");
+    let printed = fixture.run("RUMORMILL_NODE_CONFIG=other.yaml rumormill set a 1 2>&1");
+    assert!(printed.starts_with("warning: RUMORMILL_URL overrides RUMORMILL_NODE_CONFIG"), "{printed}");
+    fixture.fails("rumormill set a 1 --node-config other.yaml", 1, "127.0.0.1:1");
+    fixture.run("RUMORMILL_CLUSTER=x RUMORMILL_KEY_FILE=x rumormill set a 1 --node-config local.yaml");
+    for variable in ["RUMORMILL_TOKEN=x", "RUMORMILL_INSECURE=true"] {
+        fixture.run(&format!("{variable} rumormill set a 1 --cluster prod --key-file key"));
     }
     assert_eq!(fixture.run("rumormill set a 1 --node-config local.yaml 2>&1"), "a = 1\n");
     assert_eq!(

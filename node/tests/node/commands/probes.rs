@@ -83,6 +83,27 @@ fn http_check_accepts_irregular_headers() {
 }
 
 #[test]
+fn check_follows_redirects_on_its_own_origin_by_default() {
+    let fixture = Fixture::new("probe-redirects", "");
+    let redirect_to = |location: &str| {
+        format!("http://{}", serve(format!("HTTP/1.1 302 Found\r\nLocation: {location}"), |stream| stream))
+    };
+    let own = redirect_to("/again");
+    let other = redirect_to("http://other.invalid/");
+    let checks = [
+        ("own", json!({ "http": own })),
+        ("other", json!({ "http": other })),
+        ("never", json!({ "http": own, "follow_redirects": false })),
+        ("strict", json!({ "http": other, "follow_redirects": true })),
+    ];
+    declare_checks(&fixture, &checks);
+    becomes(&fixture, "own", "down", "more than 5 redirects");
+    becomes(&fixture, "other", "up", "HTTP 302");
+    becomes(&fixture, "never", "up", "HTTP 302");
+    becomes(&fixture, "strict", "down", "another scheme, host or port");
+}
+
+#[test]
 fn https_check_verifies_the_certificate() {
     let fixture = Fixture::new("probe-https", "");
     let key = || KeyPair::generate().expect("generate a key");
@@ -150,8 +171,8 @@ fn declared_check_sends_server_name_and_explains_a_failure() {
     assert!(request.contains(&format!("host: shop.test:{}\n", site.address.port())), "{request}");
     assert_eq!(becomes(&fixture, "verbose", "down", ""), first, "a new body is not published");
     assert!(!becomes(&fixture, "quiet", "down", "HTTP 503").to_string().contains("body"));
-    site.set_status(301);
-    assert!(!becomes(&fixture, "verbose", "up", "HTTP 301").to_string().contains("body"));
+    site.set_status(300);
+    assert!(!becomes(&fixture, "verbose", "up", "HTTP 300").to_string().contains("body"));
 }
 
 #[test]

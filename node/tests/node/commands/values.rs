@@ -75,6 +75,31 @@ fn set_refuses_a_misspelt_option_and_the_name_of_a_file_unless_they_follow_two_h
 }
 
 #[test]
+fn hyphen_after_two_hyphens_is_text() {
+    let fixture = Fixture::new("set-hyphen", "");
+    assert_eq!(fixture.run("echo secret | rumormill set a -- -"), "a = -\n");
+    assert_eq!(fixture.run("printf piped | rumormill set a - > /dev/null; rumormill get a"), "piped\n");
+}
+
+#[test]
+fn token_cannot_have_a_name_that_revoke_would_take_for_an_id() {
+    let fixture = Fixture::new("token-name", "");
+    fixture.fails("rumormill token --name backup-jobs", 2, "add or remove a character");
+    fixture.run("rumormill token --name backup-job");
+    assert!(!fixture.run("rumormill revoke AAAAAAAAAAA 2>&1").contains("warning"));
+}
+
+#[test]
+fn scoped_status_omits_the_size_of_the_store() {
+    let fixture = Fixture::new("scoped-status", "");
+    let status = fixture.run("rumormill status --json --token $(rumormill token --prefix app/)");
+    let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
+    assert!(status["store"]["hash"].is_string(), "{status}");
+    assert_eq!(status["store"].get("keys"), None);
+    assert_eq!(status["store"].get("bytes"), None);
+}
+
+#[test]
 fn set_prints_only_the_size_of_a_file() {
     let fixture = Fixture::new("set-secret", "");
     fixture.write("secret", "1234567\n");

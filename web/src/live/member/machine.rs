@@ -7,7 +7,7 @@ use super::protocol::{
 use crate::reserved::visible_key_count;
 use rumormill_api::room::{Arrival, RUMOR_KEY};
 use rumormill_api::sample::WriteId;
-use rumormill_core::store::{Key, Reading};
+use rumormill_core::store::{Key, RESERVED_PREFIX, Reading};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, Kind,
@@ -150,6 +150,10 @@ impl Machine {
         });
         let engine = engine.ok_or("this tab is not a member of the cluster")?;
         let key = Key::new(key).map_err(|error| error.to_string())?;
+        // Nodes discard such a write of a browser client.
+        if key.as_str().starts_with(RESERVED_PREFIX) {
+            return Err(format!("keys that start with '{RESERVED_PREFIX}' are reserved; choose another key"));
+        }
         let value = |text: String| {
             // The page has already validated the JSON. `Value::raw` applies the same size limit as a node.
             let value = serde_json::value::RawValue::from_string(text).map_err(|error| error.to_string())?;

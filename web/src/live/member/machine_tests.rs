@@ -149,6 +149,19 @@ impl Pair {
 }
 
 #[test]
+fn write_to_a_reserved_key_fails() {
+    let mut pair = Pair::new();
+    pair.join("c", "tab-1");
+    pair.pass(2);
+    for change in [Change::Set("1".to_owned(), None), Change::Increment(1), Change::Delete] {
+        pair.reports.clear();
+        pair.send(Instruction::Write { id: 1, key: "rumormill:x".to_owned(), change });
+        let is_refusal = |report: &Report| matches!(report, Report::Wrote { outcome: Err(why), .. } if why.contains("reserved"));
+        assert!(pair.reports.iter().any(is_refusal), "{:?}", pair.reports);
+    }
+}
+
+#[test]
 fn tab_joins_and_its_writes_replicate() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");

@@ -12,8 +12,11 @@ use crate::keys::write::is_active_member;
 use rumormill_api::access::Scope;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
+use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Status};
 use rumormill_rollout::Connectivity;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 impl Agent {
     /// Lets the node serve leaves. Call this before the first input.
@@ -105,6 +108,11 @@ impl Agent {
     /// Returns the keys that a leaf has, or `None` if the node is no leaf or has not copied them yet.
     pub fn mirrored_scope(&self) -> Option<&Scope> {
         Some(&self.fleet.uplink.as_ref()?.grant()?.scope)
+    }
+
+    /// Returns the granted keys that a leaf does not receive because of their kind. A changed set is another pointer than the caller's copy.
+    pub fn omitted_keys(&self) -> Option<&Arc<BTreeSet<Key>>> {
+        Some(self.fleet.uplink.as_ref()?.omitted_keys())
     }
 
     /// Does the work that is due, and returns its next output. The engine may then have new outputs too.

@@ -1,7 +1,6 @@
 //! Handles the responses of the node, the passing of time, and the driver's observations of the files.
 
 use super::backoff::Backoff;
-use super::gaps::DataGaps;
 use super::releases::Candidate;
 use super::state::Installer;
 use super::trial::{SILENCE_MAX, TrialKind};
@@ -100,11 +99,6 @@ impl Installer {
     /// Records whether another program has added files to the active release.
     pub fn set_added_files(&mut self, has_added_files: bool) {
         self.releases.observed.has_added_files = has_added_files;
-    }
-
-    /// Records the data that the templates of the active release may lack.
-    pub fn set_data_gaps(&mut self, gaps: DataGaps) {
-        self.releases.observed.gaps = gaps;
     }
 
     /// Records whether a mount shows a directory that the active release has replaced.

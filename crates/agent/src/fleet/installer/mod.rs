@@ -8,7 +8,6 @@
 
 mod journal;
 mod backoff;
-mod gaps;
 mod reach;
 mod uplink;
 mod trial;
@@ -27,7 +26,6 @@ mod log;
 #[cfg(test)]
 mod tests;
 
-pub use gaps::DataGaps;
 pub use journal::Journal;
 pub use releases::{Release, StoredReleases};
 pub use state::{Installer, InstallerConfig};

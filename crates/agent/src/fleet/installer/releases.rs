@@ -1,6 +1,5 @@
 //! The releases on the disk, their roles, and the driver's observations of them.
 
-use super::gaps::DataGaps;
 use super::journal::Journal;
 use super::trial::Trial;
 use crate::keys::fleet::bundle::Bundle;
@@ -53,8 +52,6 @@ pub(super) struct Observations {
     pub(super) is_modified: bool,
     /// Whether another program has added files to the active release.
     pub(super) has_added_files: bool,
-    /// Whether the templates of the active release list data of which the machine can read only a part.
-    pub(super) gaps: DataGaps,
     /// Whether the templates of the active release now give another output, through data that gets no trial.
     pub(super) is_outdated: bool,
     /// Identifies the register values that would change the output of the good release, and that need a trial.

@@ -36,7 +36,6 @@ impl Installer {
         report.service.clone_from(&self.config.service);
         report.path.clone_from(&self.config.path);
         report.has_added_files = self.releases.observed.has_added_files;
-        self.releases.observed.gaps.add_to(report);
         report.keys.push(InstalledKey {
             key: self.config.key.clone(),
             version: bundle.map(|bundle| bundle.version.clone()),

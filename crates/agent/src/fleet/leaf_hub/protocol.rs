@@ -140,6 +140,8 @@ pub struct Entry {
     /// Whether the hub has seen the write that the leaf has named.
     pub has_seen_cached: bool,
     pub write: Option<Record<HubWrite>>,
+    /// Whether the key has no register, but a kind that no leaf receives. The hub sends such an entry in each comparison.
+    pub is_omitted: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -74,7 +74,8 @@ pub(super) fn chunks(key: &Key, hashes: &[[u8; 32]], scope: &Scope, store: &Stor
     chunks
 }
 
-/// Returns `true` if one of the keys that a leaf lacks has a value that no leaf receives, such as a set or a counter.
+/// Returns `true` if one of the keys that a leaf lacks has a value that no leaf receives, such as a set or a counter. Only
+/// consumers of 0.8.0 report those keys.
 pub(super) fn has_other_kind(absent_keys: &[String], scope: &Scope, store: &Store) -> bool {
     let mut keys =
         absent_keys.iter().filter(|name| scope.contains(name)).filter_map(|name| Key::new(name).ok());
@@ -97,12 +98,13 @@ fn difference(key: &Key, cached: Option<CachedKey>, store: &Store, now: Instant)
     let write = winning_write(key, store, now);
     let is_present = cached.as_ref().is_some_and(|cached| cached.is_present);
     let cached_id = cached.and_then(|cached| cached.write);
-    if write.as_ref().map(|write| &write.id) == cached_id.as_ref().filter(|_| is_present) {
+    let is_omitted = write.is_none() && store.get(key).next().is_some();
+    if !is_omitted && write.as_ref().map(|write| &write.id) == cached_id.as_ref().filter(|_| is_present) {
         return None;
     }
     let has_seen_cached =
         cached_id.is_some_and(|id| store.has_seen_register_write(&id.writer, id.sequence, key));
-    Some(Entry { key: key.clone(), has_seen_cached, write: write.map(Record) })
+    Some(Entry { key: key.clone(), has_seen_cached, write: write.map(Record), is_omitted })
 }
 
 fn winning_write(key: &Key, store: &Store, now: Instant) -> Option<HubWrite> {

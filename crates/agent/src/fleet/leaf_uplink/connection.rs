@@ -8,6 +8,7 @@ use crate::keys::fleet::leaves::Grant;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use tracing::warn;
 
 /// How long a settled hub must lack a cached write before that write counts as lost.
@@ -148,6 +149,9 @@ impl Transfers {
     ) -> Vec<Key> {
         let Some(Request::Compare { keys, range }) = self.request.take() else { return Vec::new() };
         let LocalData { mirror, chunks, engine } = local;
+        for key in find_ended_omissions(&mirror.omitted, &keys, range.as_ref(), through.as_ref(), &entries) {
+            mirror.set_omitted(&key, false, engine, now);
+        }
         let mut ahead_since = BTreeMap::new();
         for key in keys {
             if through.as_ref().is_none_or(|last| key <= *last) {
@@ -161,6 +165,10 @@ impl Transfers {
             let is_withdrawn =
                 mirror.grant.as_ref().is_some_and(|own| !own.scope.contains(entry.key.as_str()));
             if self.stale_since.is_some() && is_withdrawn {
+                continue;
+            }
+            if entry.is_omitted && engine.state().register(&entry.key).is_none() {
+                mirror.set_omitted(&entry.key, true, engine, now);
                 continue;
             }
             if !mirror.is_newer(&entry) {
@@ -215,6 +223,25 @@ impl Transfers {
             mirror.set_grant(Some(self.grant.clone()), engine, now);
         }
     }
+}
+
+/// Returns the `omitted` keys that a response covers, and for which it has no entry. The request named `keys` and `range`.
+fn find_ended_omissions(
+    omitted: &BTreeSet<Key>,
+    keys: &[Key],
+    range: Option<&KeyRange>,
+    through: Option<&Key>,
+    entries: &[Entry],
+) -> Vec<Key> {
+    let precedes = |key: &Key, last: Option<&Key>| last.is_none_or(|last| key <= last);
+    let mut ended: Vec<&Key> = keys.iter().filter(|key| omitted.contains(*key)).collect();
+    if let Some(range) = range {
+        let start = range.after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        let following = omitted.range::<Key, _>((start, Bound::Unbounded));
+        ended.extend(following.take_while(|key| precedes(key, through.or(range.through.as_ref()))));
+    }
+    ended.retain(|key| precedes(key, through) && entries.iter().all(|entry| entry.key != **key));
+    ended.into_iter().cloned().collect()
 }
 
 /// Removes the keys outside a new grant. Until the leaf has compared all keys, it serves only those that both grants contain.

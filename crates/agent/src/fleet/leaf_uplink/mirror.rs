@@ -1,9 +1,10 @@
 //! The leaf's copy of its registers, and the rule that keeps a hub which is behind from turning it back.
 //!
-//! A reserved register records the write from which each value came. It stays for a while after a delete.
+//! A reserved register records the write from which each value came. It stays for a while after a delete. Another one records each
+//! *omitted* key, which is a set, a counter or a multi-value register, so that it does not read as missing.
 
 use crate::fleet::leaf_hub::protocol::{CachedKey, Entry, HubWrite, WriteId};
-use crate::keys::fleet::leaves::{Grant, write};
+use crate::keys::fleet::leaves::{Grant, read, write};
 use crate::keys::reserved::{Family, apply_write};
 use rumormill_api::access::Scope;
 use rumormill_core::record::Record;
@@ -11,8 +12,9 @@ use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Hlc, Instant, Store, record};
 use rumormill_rollout::Write;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Number of deleted keys whose last write is remembered at least.
@@ -22,6 +24,8 @@ const DELETED_KEPT: usize = 256;
 pub(super) struct Mirror {
     sources: BTreeMap<Key, Source>,
     delete_count: usize,
+    /// Each change replaces the pointer if a driver has a copy of it.
+    pub(super) omitted: Arc<BTreeSet<Key>>,
     /// `None` until the first copy is complete.
     pub(super) grant: Option<Grant>,
 }
@@ -44,6 +48,8 @@ impl Mirror {
                 mirror.sources.insert(source.key.clone(), source);
             }
         }
+        let omitted = Family::OmittedKey.scan("", store).filter_map(|register| read(&register.key, store));
+        mirror.omitted = Arc::new(omitted.map(|(key, _)| key).collect());
         if let Some(Value::Bytes(bytes)) = store.register(&Family::MirrorGrant.key("")) {
             let stored = record::decode(bytes).ok();
             mirror.grant =
@@ -76,16 +82,38 @@ impl Mirror {
     /// Stores the hub's entry. Both writes are part of the same commit.
     pub(super) fn apply(&mut self, entry: Entry, engine: &mut Engine<Store>, now: Instant) {
         let key = entry.key;
+        self.set_omitted(&key, entry.is_omitted, engine, now);
         let Some(Record(HubWrite { id, stamp_us, value, ttl })) = entry.write else {
             engine.delete(&key, now);
             return;
         };
         let stamp_max_us = self.sources.get(&key).map_or(0, |source| source.stamp_max_us).max(stamp_us);
         let source = Source { key: key.clone(), write: id, stamp_max_us };
-        write(&source_key(&key), &source, None, engine, now);
+        write(&record_key(Family::MirrorSource, &key), &source, None, engine, now);
         self.sources.insert(key.clone(), source);
         // The inventory compares this timestamp with the one in the cluster.
         apply_write(Write { key, value, ttl, stamp: Some(Hlc(stamp_us)) }, engine, now);
+    }
+
+    pub(super) fn set_omitted(
+        &mut self,
+        key: &Key,
+        is_omitted: bool,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) {
+        if self.omitted.contains(key) == is_omitted {
+            return;
+        }
+        let record = record_key(Family::OmittedKey, key);
+        let omitted = Arc::make_mut(&mut self.omitted);
+        if is_omitted {
+            omitted.insert(key.clone());
+            write(&record, key, None, engine, now);
+        } else {
+            omitted.remove(key);
+            engine.delete(&record, now);
+        }
     }
 
     /// Removes the keys outside `scope`, and returns them.
@@ -95,6 +123,9 @@ impl Mirror {
         for key in &outside {
             engine.delete(key, now);
             self.forget(key, engine, now);
+        }
+        for key in self.omitted.clone().iter().filter(|key| !scope.contains(key.as_str())) {
+            self.set_omitted(key, false, engine, now);
         }
         outside
     }
@@ -132,11 +163,11 @@ impl Mirror {
 
     fn forget(&mut self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
         self.sources.remove(key);
-        engine.delete(&source_key(key), now);
+        engine.delete(&record_key(Family::MirrorSource, key), now);
     }
 }
 
 /// The key itself may be too long to follow a prefix.
-fn source_key(key: &Key) -> Key {
-    Family::MirrorSource.key(format!("{:032x}", xxh3_128(key.as_str().as_bytes())))
+fn record_key(family: Family, key: &Key) -> Key {
+    family.key(format!("{:032x}", xxh3_128(key.as_str().as_bytes())))
 }

@@ -21,7 +21,8 @@ use rumormill_api::reports::{MachineReport, TrialEvidence, TrialProgress};
 use rumormill_core::record::{self, Record};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use tracing::{info, warn};
 
 /// How long a session must last to count as working. Each one causes writes, so immediate closures need a backoff.
@@ -160,6 +161,10 @@ impl Uplink {
     /// Returns the grant whose keys the leaf has, or `None` before the first complete copy.
     pub(crate) fn grant(&self) -> Option<&Grant> {
         self.mirror.grant.as_ref()
+    }
+
+    pub(crate) fn omitted_keys(&self) -> &Arc<BTreeSet<Key>> {
+        &self.mirror.omitted
     }
 
     pub(crate) fn is_connected(&self) -> bool {

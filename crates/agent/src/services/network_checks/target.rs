@@ -60,8 +60,9 @@ pub struct HttpTarget {
     #[serde(rename = "is_head")]
     pub uses_head_method: bool,
     headers: Vec<Header>,
-    #[serde(default)]
-    pub follows_redirects: bool,
+    /// By default, a check follows the redirects on its own origin. With `true`, every other one is a failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows_redirects: Option<bool>,
     /// The service whose health a gRPC check requests, which is empty for the whole server. `None` for an HTTP check.
     #[serde(default)]
     pub grpc_service: Option<String>,

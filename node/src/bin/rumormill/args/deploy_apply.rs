@@ -154,8 +154,10 @@ pub(crate) struct Glob {
 }
 
 impl Glob {
-    fn parse(text: &str) -> Result<Self, ignore::Error> {
-        let matcher = GitignoreBuilder::new(".").add_line(None, text)?.build()?;
+    pub(crate) fn parse(text: &str) -> Result<Self, ignore::Error> {
+        // Git's syntax for a path from the top of the directory is a leading slash.
+        let rule = text.strip_prefix("./").map_or_else(|| text.to_owned(), |path| format!("/{path}"));
+        let matcher = GitignoreBuilder::new(".").add_line(None, &rule)?.build()?;
         if matcher.num_ignores() == 0 {
             let err = "expected a pattern; write a leading `#` or `!` as `\\#` or `\\!`".to_owned();
             return Err(ignore::Error::Glob { glob: None, err });

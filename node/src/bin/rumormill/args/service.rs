@@ -91,7 +91,7 @@ pub(crate) struct CheckArgs {
     /// Use TLS in gRPC checks
     #[arg(long, requires = "check_grpc")]
     check_tls: bool,
-    /// Follow redirects on the same scheme, host and port in HTTP checks
+    /// Follow redirects on the same scheme, host and port in HTTP checks, which is also the default
     #[arg(long, requires = "check_http")]
     check_follow_redirects: bool,
     /// Time between the runs of each check [default: 10s]

@@ -47,6 +47,6 @@ pub(super) fn node_config_option() -> Arg {
         .value_parser(parse::path_value_parser())
         .help(
             "A node's configuration file, from which to take its address, cluster name and cluster key file. Other \
-             options and their variables override it",
+             options override it, and their variables override only RUMORMILL_NODE_CONFIG",
         )
 }

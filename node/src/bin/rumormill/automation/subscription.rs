@@ -6,6 +6,7 @@
 use crate::args::TargetNode;
 use crate::support::connect::{client, explain_client_error, has_problem_type};
 use rumormill_api::exact::{EntryView, WatchEvent};
+use rumormill_api::prefix::END_OF_KEY;
 use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;
 use rumormill_node::client::{ClientError, RECONNECT_PAUSE, WatchStream, query_value, retry_connecting};
@@ -26,6 +27,8 @@ pub(crate) struct KeyMirror {
     keys: BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>,
     /// The included prefixes, if the token's scope or a leaf's grant omits a part of the watched one.
     limited_to: Option<Vec<String>>,
+    /// The [parts](rumormill_api::prefix::is_in_part) in which a leaf omits keys because of their kind.
+    omitted_parts: Vec<String>,
     /// The node's reason, if it includes no keys.
     pub(crate) refusal: Option<String>,
 }
@@ -50,6 +53,13 @@ impl KeyMirror {
     /// Returns `true` if the node sends at least a part of the keys with this prefix.
     pub(crate) fn includes_any(&self, prefix: &str) -> bool {
         self.includes_all(prefix) || self.limited_to.iter().flatten().any(|part| part.starts_with(prefix))
+    }
+
+    /// Returns `true` if a leaf may omit a set, a counter or a multi-value register in this part.
+    pub(crate) fn may_omit_any(&self, part: &str) -> bool {
+        let is_present_key = part.strip_suffix(END_OF_KEY).is_some_and(|key| self.entry(key).is_some());
+        let overlaps = |omitted: &String| omitted.starts_with(part) || part.starts_with(omitted);
+        !is_present_key && self.omitted_parts.iter().any(overlaps)
     }
 
     pub(crate) fn apply(&mut self, update: KeyUpdate) {
@@ -93,7 +103,8 @@ pub(crate) async fn watch_keys(
         match (event, &mut snapshot) {
             (None, _) => {
                 let limited_to = stream.limited_to().map(<[String]>::to_vec);
-                snapshot = Some(KeyMirror { limited_to, ..KeyMirror::default() });
+                let omitted_parts = stream.omitted_parts().to_vec();
+                snapshot = Some(KeyMirror { limited_to, omitted_parts, ..KeyMirror::default() });
             }
             (Some(event), Some(snapshot)) => snapshot.apply(KeyUpdate::Change(event)),
             (Some(event), None) => emit(KeyUpdate::Change(event)),
@@ -120,7 +131,11 @@ pub(crate) async fn watch_permitted_keys(
             |error: &&ClientError| has_problem_type(error, "scope") || has_problem_type(error, "leaf");
         let Some(forbidden) = error.downcast_ref().filter(is_forbidden) else { return error };
         let refusal = Some(forbidden.to_string());
-        emit(KeyUpdate::Snapshot(KeyMirror { keys: BTreeMap::new(), limited_to: Some(Vec::new()), refusal }));
+        emit(KeyUpdate::Snapshot(KeyMirror {
+            limited_to: Some(Vec::new()),
+            refusal,
+            ..KeyMirror::default()
+        }));
         sleep(FORBIDDEN_PAUSE).await;
     }
 }

@@ -44,14 +44,6 @@ pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()
     } else {
         print(&format!("any token with the ID {} is revoked\n", revocation.token))?;
     }
-    // Nodes keep no list of tokens, and a name of eleven characters can have the form of an ID.
-    if !is_whole_token {
-        eprintln!(
-            "warning: the node cannot check that this ID exists; if '{}' is a token's name, that token still works, so pass \
-             the token itself, or the ID that `rumormill token` printed",
-            revocation.token
-        );
-    }
     if super::held::concerns_node(&client).await {
         eprintln!(
             "warning: a restore separates this node from others, which still accept the token; see `rumormill held`, and revoke it there too"

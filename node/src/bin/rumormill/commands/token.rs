@@ -18,6 +18,12 @@ use serde_json::json;
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let mut claims = Claims::new(args.role);
     if let Some(name) = &args.name {
+        // Nodes keep no list of tokens, so they could not reject the revocation of such a name.
+        if name.parse::<TokenId>().is_ok() {
+            return Err(ExitError::usage(format!(
+                "--name: '{name}' has the form of a token's ID, so `revoke` would take it for one; add or remove a character"
+            )));
+        }
         claims = claims.named(name).map_err(|why| ExitError::usage(format!("--name: {why}")))?;
     }
     for prefix in args.prefix.iter().filter(|prefix| prefix.as_str().contains(',')) {

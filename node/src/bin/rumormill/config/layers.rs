@@ -42,6 +42,13 @@ impl ConfigLayer {
 pub(crate) fn read_file(path: &Path) -> Result<ConfigLayer, InvalidConfig> {
     let origin = path.display().to_string();
     let text = input::read_text_file(path).map_err(|why| InvalidConfig::new(&origin, why))?;
+    // A failed template or download leaves such a file.
+    if text.trim().is_empty() {
+        return Err(InvalidConfig::new(
+            origin,
+            "it is empty; write the settings, or a comment to use the defaults",
+        ));
+    }
     let form = detect_syntax(path, &text);
     let mut fields = match form {
         FileSyntax::Toml => FileFormat::Toml
@@ -278,14 +285,13 @@ fn detect_syntax(path: &Path, text: &str) -> FileSyntax {
 fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json::Value, InvalidConfig> {
     let parsed = match form {
         FileSyntax::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
-        // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work.
+        // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work. So is `0XFF`.
         // A snippet in an error could show a password.
-        _ => {
-            serde_saphyr::from_str_with_options(text, options! { strict_booleans: true, with_snippet: false })
-                .map_err(|error| {
-                    format!("is not YAML: {}", error.render_with_formatter(&UserMessageFormatter))
-                })
-        }
+        _ => serde_saphyr::from_str_with_options(
+            text,
+            options! { strict_booleans: true, lowercase_radix_prefixes_only: true, with_snippet: false },
+        )
+        .map_err(|error| format!("is not YAML: {}", error.render_with_formatter(&UserMessageFormatter))),
     };
     parsed.map_err(|why| InvalidConfig::new(origin, why))
 }

@@ -266,6 +266,7 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         join.extend(layers::read_join_file(&path, &given["join_file"].1, outbound_only)?);
     }
     check_names_and_addresses(&given)?;
+    check_no_ignored_flag(&given)?;
     if let Some(folder) = pages.directory.as_ref().filter(|folder| !folder.join("index.html").is_file()) {
         let why = "it must be a directory with an index.html, such as dist/ after `cargo xtask bundle`";
         let (_, origin) = &given["page"];
@@ -393,6 +394,21 @@ fn dns_domains(texts: &[String], given: &RawSettings) -> Result<Vec<Domain>, Inv
     }
     let domains: Result<Vec<Domain>, _> = texts.iter().map(|text| text.parse()).collect();
     domains.map_err(|error| InvalidConfig::new(origin, format!("'dns_domains': {error}")))
+}
+
+/// Fails if another setting would leave a flag without effect. A variable can be overridden, as those of the image are.
+fn check_no_ignored_flag(given: &RawSettings) -> Result<(), InvalidConfig> {
+    for (key, overriding_key) in [("key_file", "insecure"), ("in_memory", "data_dir")] {
+        if let Some((_, flag)) = given.get(key)
+            && flag.starts_with("--")
+            && let Some((value, origin)) = given.get(overriding_key)
+            && value != false
+        {
+            let why = format!("it contradicts '{overriding_key}' from {origin}; remove one of them");
+            return Err(InvalidConfig::new(flag, why));
+        }
+    }
+    Ok(())
 }
 
 /// Validates a string. The error describes the allowed values.

@@ -338,3 +338,36 @@ fn ordinary_spellings_are_accepted() {
         assert_eq!(settings.tags, Tags::from([("a".into(), "b".into())]));
     }
 }
+
+#[test]
+fn flag_that_another_setting_would_override_is_an_error() {
+    let folder = temp_dir();
+    let file = write_file(&folder, "a.yaml", "insecure: true\ndata_dir: data");
+    for flags in [&["--key-file", "key"][..], &["--in-memory"]] {
+        let error = load_all(Some(&file), &[], flags).expect_err("a contradiction");
+        assert_eq!(error.origin, flags[0]);
+        assert!(error.reason.contains("a.yaml; remove one of them"), "{error}");
+    }
+    let variables = [("RUMORMILL_KEY_FILE", "key"), ("RUMORMILL_IN_MEMORY", "true")];
+    assert!(load_all(Some(&file), &variables, &[]).is_ok());
+    assert!(load_all(None, &[("RUMORMILL_INSECURE", "false")], &["--key-file", "key"]).is_ok());
+}
+
+#[test]
+fn empty_file_is_an_error_unless_it_has_a_comment() {
+    let folder = temp_dir();
+    for name in ["a.yaml", "a.toml"] {
+        let load = |text| load_all(Some(&write_file(&folder, name, text)), &[], &[]);
+        for text in ["", " \r\n", "\u{feff}"] {
+            assert!(load(text).expect_err("no settings").reason.contains("empty"), "{text:?}");
+        }
+        assert!(load("# The defaults\n").is_ok());
+    }
+}
+
+#[test]
+fn name_with_an_upper_case_radix_prefix_is_text() {
+    let folder = temp_dir();
+    let settings = load_all(Some(&write_file(&folder, "a.yaml", "name: 0XFF")), &[], &[]);
+    assert_eq!(settings.expect("a valid file").name.as_deref(), Some("0XFF"));
+}

@@ -113,3 +113,8 @@ fn open(path: &Path) -> io::Result<Box<dyn Read>> {
 pub(crate) fn display_name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
+
+/// Returns `true` if `--` precedes this argument, so that a hyphen in it has no special meaning.
+pub(crate) fn follows_separator(argument: &str) -> bool {
+    std::env::args_os().skip_while(|word| word != "--").skip(1).any(|word| word == argument)
+}

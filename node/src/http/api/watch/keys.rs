@@ -4,7 +4,7 @@
 
 use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
-use crate::client::{declare_limit, requested_parts};
+use crate::client::{declare_limit, declare_omitted_parts, requested_parts, requests_omitted_parts};
 use crate::handle::NodeHandle;
 use crate::http::api::sse;
 use crate::http::policy::{RoutePolicy, ScopeRule};
@@ -27,8 +27,8 @@ use rumormill_replica::http::upgrade;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::convert::Infallible;
-use std::future::ready;
 use std::task::Poll;
+use tokio::task::coop::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
 use utoipa::IntoParams;
 
@@ -78,6 +78,7 @@ struct WatchQuery {
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
     ("Rumormill-Only" = Option<String>, Header, description = "Narrows the watch to the keys that also start with one of these prefixes: at most 4,096, percent-encoded and separated by commas. One that ends with `%00` matches only that key"),
+    ("Rumormill-Omitted" = Option<String>, Header, description = "With any value, a leaf responds with this header if it omits sets, counters or multi-value registers. It lists prefixes that contain them, like `Rumormill-Only`, and is empty if any key may be one. The stream ends when that list changes"),
 ), responses(
     (status = 101, description = "The same events over a WebSocket"),
     (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
@@ -103,13 +104,21 @@ async fn watch(
     }
     let allowed = reader.scope().intersect_prefix(&prefix);
     let included = node.mirrored_part(&allowed);
+    let wanted = selection.parts();
     let feed = WatchFeed::start(reader, selection, start).await?;
     if upgrade::is_upgrade_requested(request.headers()) {
         return socket::respond(feed, heartbeats, request, admission, node);
     }
     let first = preamble_event(feed.preamble());
-    let changes = stream::iter(first).chain(feed.into_stream().map(change_event)).boxed();
-    let mut changes = until_grant_changes(changes, allowed, included.clone(), node);
+    let mut changes = stream::iter(first).chain(feed.into_stream().map(change_event)).boxed();
+    let mut omitted = Vec::new();
+    if node.is_leaf() {
+        changes = until(node.clone().mirrored_part_changed(allowed, included.clone()), changes);
+        if requests_omitted_parts(request.headers()) {
+            omitted = node.omitted_parts(&wanted);
+            changes = until(node.omitted_parts_changed(wanted, omitted.clone()), changes);
+        }
+    }
     let events = stream::poll_fn(move |cx| match changes.poll_next_unpin(cx) {
         Poll::Pending => {
             heartbeats.poll_next_unpin(cx).map(|_| Some(Event::default().event("heartbeat").data("{}")))
@@ -120,6 +129,7 @@ async fn watch(
     if included != [prefix] {
         declare_limit(&included, response.headers_mut());
     }
+    declare_omitted_parts(&omitted, response.headers_mut());
     Ok(response)
 }
 
@@ -131,20 +141,18 @@ fn narrow(selection: KeySelection, parts: &[String]) -> Result<KeySelection, Fai
     Ok(selection.narrowed(parts))
 }
 
-/// Ends `events` when `included` is no longer the part of `allowed` that the node stores.
-fn until_grant_changes(
-    events: BoxStream<'static, Event>,
-    allowed: Vec<String>,
-    included: Vec<String>,
-    node: NodeHandle,
+/// Ends `events` when `end` resolves.
+fn until(
+    end: impl Future<Output = ()> + Send + 'static,
+    mut events: BoxStream<'static, Event>,
 ) -> BoxStream<'static, Event> {
-    if !node.is_leaf() {
-        return events;
-    }
-    let changed = node.clone().mirrored_part_changed(allowed.clone(), included.clone());
-    // The removal of a withdrawn key can be ready before `changed`, and would look like a delete.
-    let is_valid = move |_: &Event| ready(node.mirrored_part(&allowed) == included);
-    events.take_while(is_valid).take_until(changed).boxed()
+    let mut end = Box::pin(unconstrained(end));
+    let limited = stream::poll_fn(move |cx| {
+        // The cause of the end can also remove a key, which would look like a delete. So `end` is checked after each event is read.
+        let event = events.poll_next_unpin(cx);
+        if end.as_mut().poll(cx).is_ready() { Poll::Ready(None) } else { event }
+    });
+    limited.fuse().boxed()
 }
 
 impl Source for WatchFeed {

@@ -276,9 +276,14 @@ fn pattern_without_effect_is_a_warning_and_lfs_pointer_is_refused() {
     run(&fixture, "mkdir src/sub; touch src/sub/a src/b.j2; git add src; git commit -m two");
     for source in ["", "--commit HEAD"] {
         assert_eq!(preview(&fixture, &format!("{source} --exclude sub --literal b.j2")).1, "");
-        let (_, warnings) = preview(&fixture, &format!("{source} --exclude src/sub --literal b"));
-        assert_contains(&warnings, r#"--exclude have no effect: "src/sub""#);
+        let (_, warnings) = preview(&fixture, &format!("{source} --exclude node.yaml --literal b"));
+        assert_contains(&warnings, r#"--exclude have no effect: "node.yaml""#);
         assert_contains(&warnings, r#"--literal have no effect: "b""#);
+        assert_eq!(preview(&fixture, &format!("{source} --exclude ./sub/a")).0, "b.j2 conf");
+        for pattern in ["src/sub", "./src/sub/a", "$PWD/src/sub/a", "'src/sub/*'", "sub/a/", "sub//a"] {
+            let command = format!("{GIT}; {APPLY} {source} --exclude {pattern}");
+            fixture.fails(&command, 2, r#"does not match them: "sub/a""#);
+        }
     }
     fixture.write("src/conf", "version https://git-lfs.github.com/spec/v1\n");
     fixture.fails(APPLY, 2, r#"Git LFS pointers: "conf""#);

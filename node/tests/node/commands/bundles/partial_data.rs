@@ -2,8 +2,6 @@ use super::{APPLY, SERVICE, SYNC, machine, wait_for};
 use crate::commands::fixture::Fixture;
 use crate::commands::{Process, free_ports, rumormill, until};
 
-const WARNING: &str = "a template names a set or a counter, which a leaf cannot receive";
-
 const ALLOWANCE: &str = "{# allow-partial-data -#}\n";
 
 /// Returns a hub, and a leaf with the prefixes `shop/` and `deny/` that runs in its directory.
@@ -22,10 +20,10 @@ pub(super) fn hub_and_leaf(name: &str) -> (Fixture, Process) {
 }
 
 #[track_caller]
-fn wait_for_leaf(hub: &Fixture, state: &str, warning: Option<&str>) {
-    until(&format!("the state {state} and the warning {warning:?}"), || {
+fn wait_for_leaf(hub: &Fixture, state: &str) {
+    until(&format!("the state {state}"), || {
         let machine = &hub.node.request(&["deploy", "status"])["deployments"][0]["machines"][0];
-        (machine["state"] == state && machine["warnings"][0].as_str() == warning).then_some(())
+        (machine["state"] == state && machine["warnings"][0].is_null()).then_some(())
     });
 }
 
@@ -103,18 +101,28 @@ fn listings_of_the_cluster_fail_only_on_a_leaf() {
 }
 
 #[test]
-fn named_counter_is_partial_data_on_a_leaf_but_a_missing_key_is_not() {
+fn counter_is_partial_data_on_a_leaf_but_a_missing_key_is_not() {
     let (hub, leaf) = hub_and_leaf("partial-counter");
+    hub.write("running.j2", "{{ key('deny/a') }} {{ key('deny/count') | default(0) }}");
+    let _render = hub.spawn(&format!("exec rumormill render running.j2 file --url {}", leaf.url));
+    hub.holds("file", "one 0");
     hub.run("rumormill incr deny/count");
-    hub.write("t.j2", "{{ key('deny/a') }} {{ key('deny/missing') | default(0) }}");
-    let command = format!("exec rumormill render t.j2 file --staged shop --url {}", leaf.url);
-    let render = hub.spawn(&command);
-    wait_for_leaf(&hub, "current", None);
-    render.stop();
+    hub.wait_for_text("log", r#"key("deny/count") may read a set, a counter"#);
+    assert_eq!(hub.read("file"), "one 0");
+    hub.fails(&format!("rumormill get deny/count --url {}", leaf.url), 1, "use a member");
 
-    hub.write("t.j2", "{{ key('deny/a') }} {{ key('deny/count') | default(0) }}");
-    let _render = hub.spawn(&command);
-    wait_for_leaf(&hub, "current", Some(WARNING));
+    let on_leaf = format!("rumormill render t.j2 - --url {}", leaf.url);
+    for call in ["key('deny/count') | default(0)", "keys('deny/')"] {
+        hub.write("t.j2", &format!("{{{{ {call} }}}}"));
+        hub.fails(&on_leaf, 1, ALLOWANCE.trim());
+        hub.write("t.j2", &format!("{ALLOWANCE}{{{{ {call} }}}}"));
+        hub.run(&on_leaf);
+    }
+    hub.write("t.j2", "{{ key('deny/coun') | default(0) }} {{ keys('deny/b') | length }}");
+    assert_eq!(hub.run(&on_leaf), "0 1");
+
+    hub.run("rumormill set deny/a changed; rumormill del deny/count");
+    hub.holds("file", "changed 0");
 }
 
 #[test]
@@ -126,16 +134,16 @@ fn narrowed_grant_fails_a_listing_and_keeps_the_files() {
     // The comment of one template does not apply to the others.
     hub.write("src/part.j2", &format!("{ALLOWANCE}{{{{ keys('deny/') | join }}}}"));
     let _sync = hub.spawn(&format!("{SYNC} --url {}", leaf.url));
-    wait_for_leaf(&hub, "pending", None);
+    wait_for_leaf(&hub, "pending");
     hub.run(&format!("{APPLY} --wait 1"));
-    wait_for_leaf(&hub, "current", None);
+    wait_for_leaf(&hub, "current");
 
     for prefixes in ["--prefix deny/a", "--prefix deny/b"] {
         grant(prefixes);
-        wait_for_leaf(&hub, "failing", None);
+        wait_for_leaf(&hub, "failing");
         assert_eq!(hub.read("live/deny"), "ab one");
         assert_eq!(hub.read("live/part"), "ab");
         grant("--prefix deny/");
-        wait_for_leaf(&hub, "current", None);
+        wait_for_leaf(&hub, "current");
     }
 }

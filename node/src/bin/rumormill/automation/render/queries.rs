@@ -2,6 +2,7 @@
 
 use super::guesses::{DEFAULT_GUESS, Guess};
 use super::sources::TemplateData;
+use super::watch_plan::exactly;
 use rumormill_api::exact::EntryView;
 use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::Address;
@@ -55,7 +56,8 @@ impl Query {
     /// Makes the render fail if the node sends only a part of the response.
     pub(super) fn require_complete_response(&self, data: &mut TemplateData) {
         match self {
-            Self::Key(_) | Self::Node => {}
+            Self::Node => {}
+            Self::Key(key) => data.require_all_keys(&exactly(key)),
             Self::Keys(prefix) => data.require_all_keys(prefix),
             Self::Service(_) | Self::Services | Self::Members | Self::Owners { .. } => {
                 data.require_whole_cluster()

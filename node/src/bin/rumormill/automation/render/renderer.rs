@@ -135,7 +135,7 @@ impl<'a> Renderer<'a> {
         match result {
             Ok(()) => {
                 let is_staged = self.consumer.is_staged();
-                self.reporter.record_success(&stamps, output_hash, is_staged, rendered.gaps);
+                self.reporter.record_success(&stamps, output_hash, is_staged);
                 Ok(PassOutcome::UpToDate)
             }
             Err(error) => Ok(PassOutcome::Failed(error)),

@@ -4,7 +4,6 @@ use crate::args::RenderArgs;
 use crate::automation::consumer::inventory::{INSPECTION_INTERVAL, reported_path, send_report};
 use crate::support::connect::client;
 use hyper::StatusCode;
-use rumormill_agent::fleet::DataGaps;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{InstalledKey, ReportBody};
 use std::collections::BTreeMap;
@@ -34,7 +33,6 @@ struct Progress {
     updating_since: Option<Instant>,
     is_staged: bool,
     has_failed: bool,
-    gaps: DataGaps,
 }
 
 impl Reporter {
@@ -61,7 +59,6 @@ impl Reporter {
         stamps: &BTreeMap<String, u64>,
         output_hash: Option<u64>,
         is_staged: bool,
-        gaps: DataGaps,
     ) {
         let keys = stamps.iter().map(|(key, stamp_us)| installed_key(key, Some(*stamp_us))).collect();
         self.0.send_replace(Progress {
@@ -70,7 +67,6 @@ impl Reporter {
             updating_since: None,
             is_staged,
             has_failed: false,
-            gaps,
         });
     }
 
@@ -114,7 +110,6 @@ async fn send_reports(mut progress: watch::Receiver<Progress>, service: String, 
         sleep(INTERVAL_MIN).await;
         let Some(state) = progress.borrow_and_update().state(&args.out) else { continue };
         body.report.keys.clone_from(&progress.borrow().keys);
-        progress.borrow().gaps.add_to(&mut body.report);
         body.report.state = state;
         body.report.cause = (state == MachineState::Failing).then_some(MachineCause::Render);
         // The consumer's other requests log an outage.

@@ -12,10 +12,10 @@ use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, ClusterView, KeyMirror};
 use anyhow::anyhow;
-use rumormill_agent::fleet::DataGaps;
 use rumormill_agent::keys::reserved::is_reserved;
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
+use rumormill_api::prefix::END_OF_KEY;
 use rumormill_core::Kind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -46,7 +46,7 @@ pub(super) struct TemplateData {
 struct TemplateReads {
     used_keys: UsedKeys,
     has_read_cluster: bool,
-    /// The listed prefixes of which the output needs all keys.
+    /// The prefixes of which the output needs all keys. A named key has a prefix that matches only that key.
     complete_prefixes: BTreeSet<String>,
     /// Whether the output needs the members and services of all nodes.
     needs_whole_cluster: bool,
@@ -169,18 +169,21 @@ impl TemplateData {
                     .to_owned(),
             );
         }
-        let prefix = reads.complete_prefixes.iter().find(|prefix| !self.includes_all(prefix))?;
-        Some(format!(
-            "keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant, so it needs a longer prefix"
-        ))
-    }
-
-    /// Returns the keys that a template has named, and that the node does not have.
-    fn absent_keys(&self, used: &UsedKeys) -> Vec<String> {
-        let is_absent = |key: &&String| {
-            self.mirror_covering(&exactly(key)).is_some_and(|mirror| mirror.entry(key).is_none())
+        if let Some(prefix) = reads.complete_prefixes.iter().find(|prefix| !self.includes_all(prefix)) {
+            return Some(format!(
+                "keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant, so it needs a longer prefix"
+            ));
+        }
+        let may_omit_any =
+            |prefix: &&String| self.mirror_covering(prefix).is_some_and(|mirror| mirror.may_omit_any(prefix));
+        let prefix = reads.complete_prefixes.iter().find(may_omit_any)?;
+        let call = match prefix.strip_suffix(END_OF_KEY) {
+            Some(key) => format!("key({key:?})"),
+            None => format!("keys({prefix:?})"),
         };
-        used.keys.iter().filter(is_absent).cloned().collect()
+        Some(format!(
+            "{call} may read a set, a counter or a multi-value register, which a leaf does not receive"
+        ))
     }
 
     fn includes_all(&self, prefix: &str) -> bool {
@@ -193,7 +196,6 @@ pub(crate) struct Rendered<T = String> {
     /// The output, or an error in the template.
     pub(crate) output: anyhow::Result<T>,
     pub(super) used_keys: UsedKeys,
-    pub(crate) gaps: DataGaps,
 }
 
 pub(crate) struct TemplateSources {
@@ -393,8 +395,7 @@ impl TemplateSources {
                 "{description}; to render that part anyway, add {{# {PARTIAL_DATA_COMMENT} -#}} to the template"
             ));
         }
-        let gaps = DataGaps { absent_keys: data.absent_keys(&reads.used_keys) };
-        Rendered { output, used_keys: reads.used_keys, gaps }
+        Rendered { output, used_keys: reads.used_keys }
     }
 
     /// Starts and stops watches so that exactly these run.

@@ -8,7 +8,7 @@ use crate::automation::render::sources::{Rendered, TemplateSources};
 use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, CHECKSUM_PLACEHOLDER, Template};
 use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::FutureExt;
-use rumormill_agent::fleet::{Bundle, DataGaps};
+use rumormill_agent::fleet::Bundle;
 use rumormill_node::archive::Contents;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,6 @@ pub(super) struct Preview {
     /// `None` if a template fails.
     pub(super) contents: Option<Contents>,
     pub(super) pins: Pins,
-    pub(super) gaps: DataGaps,
 }
 
 struct Output {
@@ -91,13 +90,12 @@ impl BundleRenderer {
     /// Like [`render`](Self::render), but returns `None` instead of waiting for data.
     pub(super) async fn preview(&mut self, pins: Pins) -> Option<Preview> {
         if self.has_failed_watch {
-            return Some(Preview { contents: None, pins, gaps: DataGaps::default() });
+            return Some(Preview { contents: None, pins });
         }
         self.sources.set_pins(pins);
         let rendered = self.render_if_loaded().await?;
         Some(Preview {
             pins: self.pin(&rendered),
-            gaps: rendered.gaps,
             contents: rendered.output.ok().map(|output| output.contents),
         })
     }

@@ -144,10 +144,6 @@ impl<'a> Worker<'a> {
             // Damaged pins count as an outdated release, whose refresh then reports them.
             let is_damaged = pins.is_err();
             let Some(pinned) = renderer.preview(pins.unwrap_or_default()).await else { return };
-            // After a failure, the files still have the earlier data.
-            if pinned.contents.is_some() {
-                state.modify(|state, _| state.set_data_gaps(pinned.gaps));
-            }
             let mut new_data = None;
             if pins_registers {
                 let Some(latest) = renderer.preview(Pins::default()).await else { return };

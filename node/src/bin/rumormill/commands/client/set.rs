@@ -3,7 +3,7 @@
 use crate::args::SetArgs;
 use crate::support::connect::{Method, client, explain_client_error, plain_text, print_json};
 use crate::support::exit::ExitError;
-use crate::support::input;
+use crate::support::input::{self, follows_separator};
 use crate::support::output::print;
 use rumormill_api::exact::{Json, SetBody};
 use rumormill_node::client::key_path;
@@ -58,6 +58,7 @@ impl<'a> Source<'a> {
     fn of(args: &'a SetArgs) -> anyhow::Result<Self> {
         match args.value.as_deref() {
             None => Ok(Self::File(args.file.as_deref().expect("clap requires a value or a file"))),
+            Some(value) if follows_separator(value) => Ok(Self::Argument(value)),
             Some("-") => Ok(Self::File(Path::new("-"))),
             Some(value) => {
                 require_intended_value(value)?;
@@ -91,11 +92,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Fails if a value that does not follow `--` is more likely a misspelt option, or a file as `rollout start` takes it.
+/// Fails if a value is more likely a misspelt option, or a file as `rollout start` takes it.
 fn require_intended_value(value: &str) -> anyhow::Result<()> {
-    if std::env::args_os().skip_while(|word| word != "--").any(|word| word == value) {
-        return Ok(());
-    }
     // PEM text starts with five hyphens.
     let option_name = value.strip_prefix("--").or(value.strip_prefix('-'));
     if option_name.is_some_and(|name| name.starts_with(char::is_alphabetic)) {

@@ -30,7 +30,15 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     // A node without a DNS server does not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
-        return print_json(&StatusWithDns { status, dns });
+        if status.scope.is_none() {
+            return print_json(&StatusWithDns { status, dns });
+        }
+        let mut json = serde_json::to_value(StatusWithDns { status, dns })?;
+        // The node sends 0 for these, because commands of 0.8.0 require the fields.
+        if let Some(store) = json["store"].as_object_mut() {
+            store.retain(|name, _| name != "keys" && name != "bytes");
+        }
+        return print_json(&json);
     }
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();

@@ -13,8 +13,8 @@ use crate::support::exit::ExitError;
 use anyhow::{anyhow, ensure};
 use rumormill_agent::fleet::ChunkHash;
 use rumormill_node::archive::{ArchiveError, Chunks, Contents, Entry, Files, TEMPLATE_SUFFIX};
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
 
 /// Maximum number of paths that a message names.
 const PATHS_SHOWN_MAX: usize = 20;
@@ -115,7 +115,7 @@ fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed>
         }
     }
     mark_files(&mut entries, args)?;
-    warn_of_unused_patterns(args);
+    check_unused_patterns(&entries, directory, args)?;
     let contents = Contents::new(entries)?;
     for (path, source) in contents.templates() {
         check_syntax(path, source).map_err(|error| {
@@ -208,13 +208,54 @@ fn resolve_link(link: &str, target: &str) -> String {
     names.join("/")
 }
 
-fn warn_of_unused_patterns(args: &PackingArgs) {
+/// Fails if a pattern without effect names files of the bundle in another notation, and warns of the other ones.
+fn check_unused_patterns(
+    entries: &BTreeMap<String, Entry>,
+    directory: &Path,
+    args: &PackingArgs,
+) -> anyhow::Result<()> {
     for (flag, globs) in [("--exclude", &args.exclude), ("--literal", &args.literal)] {
         let unused: Vec<_> =
             globs.iter().filter(|glob| !glob.has_matched()).map(|glob| glob.text.clone()).collect();
-        let advice = "a pattern is relative to the directory, and does not start with `./`";
+        let advice = "a pattern has the syntax of .gitignore, and is relative to the directory";
+        for pattern in &unused {
+            let mut named = find_named_files(pattern, entries, directory);
+            named.retain(|path| flag == "--exclude" || path.ends_with(TEMPLATE_SUFFIX));
+            refuse(
+                &format!("{flag} {pattern:?} names these files, but does not match them"),
+                &named,
+                advice,
+            )?;
+        }
         warn(&format!("these patterns of {flag} have no effect"), &unused, advice);
     }
+    Ok(())
+}
+
+/// Returns the entries that `text` names if it is read as a path, from `directory` or from the working directory.
+fn find_named_files(text: &str, entries: &BTreeMap<String, Entry>, directory: &Path) -> Vec<String> {
+    let path = Path::new(text);
+    let root = directory.canonicalize().ok();
+    let mut readings = vec![path];
+    for ancestor in path.ancestors() {
+        if root.is_some() && ancestor.canonicalize().ok() == root {
+            readings.extend(path.strip_prefix(ancestor));
+        }
+    }
+    let mut named = BTreeSet::new();
+    for reading in readings {
+        let relative: PathBuf = reading.components().filter(|part| *part != Component::CurDir).collect();
+        let glob = Glob::parse(&format!("/{}", relative.display())).ok();
+        let is_named = |entry: &&String| {
+            let entry = Path::new(entry);
+            entry.starts_with(&relative) || glob.as_ref().is_some_and(|glob| glob.matches(entry, false))
+        };
+        // An empty path would name every entry.
+        if relative.file_name().is_some() {
+            named.extend(entries.keys().filter(is_named).cloned());
+        }
+    }
+    named.into_iter().collect()
 }
 
 fn require_complete_files(source: &Source) -> anyhow::Result<()> {

@@ -110,7 +110,7 @@ async fn choose_encoding(client: &Client, args: &RolloutStartArgs) -> anyhow::Re
 fn read_value(argument: &str, encoding: Encoding) -> Result<Json, String> {
     let path = match argument.strip_prefix('@') {
         Some(path) => Some(parse::path_with_home_expanded(path.as_ref())?),
-        None if argument == "-" => Some(PathBuf::from("-")),
+        None if argument == "-" && !input::follows_separator(argument) => Some(PathBuf::from("-")),
         None => None,
     };
     if encoding == Encoding::Bytes {
