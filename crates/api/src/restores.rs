@@ -124,7 +124,7 @@ impl Lineage {
 #[serde(deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RestoreSource {
-    /// The IDs on the first line of the backup.
+    /// The IDs on the first line of the backup. For a backup of some prefixes, `restore` sends IDs that it derives from those.
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<u32>))]
     pub cluster: Vec<ClusterId>,
 }

@@ -1,6 +1,7 @@
 //! The field `backup` of a file's first and last lines, which names its cluster and shows that it is whole.
 
-use rumormill_api::restores::ClusterId;
+use rumormill_api::restores::{ClusterId, Lineage};
+use rumormill_core::hash;
 use serde::{Deserialize, Serialize};
 use std::mem;
 
@@ -10,6 +11,9 @@ pub struct Mark {
     /// On the first line: the IDs of the cluster. The list is empty if they are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cluster: Option<Vec<ClusterId>>,
+    /// On the first line, unless the backup has all keys: the prefixes of those that it has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    prefixes: Vec<String>,
     /// On the last line: the number of lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lines: Option<u64>,
@@ -28,6 +32,8 @@ pub struct MarkWriter {
 #[derive(Debug, Clone, Default)]
 pub struct Marks {
     pub cluster: Vec<ClusterId>,
+    /// Empty if the file covers all keys, or has no marks.
+    prefixes: Vec<String>,
     first_count: u64,
     last_count: u64,
     declared_line_count: u64,
@@ -46,8 +52,10 @@ pub enum MissingLines {
 }
 
 impl MarkWriter {
-    pub fn new(cluster: Vec<ClusterId>) -> Self {
-        let first_mark = Mark { cluster: Some(cluster), lines: None };
+    /// `prefixes` are those of the keys that the backup covers.
+    pub fn new(cluster: Vec<ClusterId>, prefixes: &[String]) -> Self {
+        let prefixes = if prefixes == [""] { Vec::new() } else { prefixes.to_vec() };
+        let first_mark = Mark { cluster: Some(cluster), prefixes, lines: None };
         Self { first_mark, latest_line: String::new(), line_count: 0 }
     }
 
@@ -95,6 +103,12 @@ impl Marks {
     pub(super) fn add_line(&mut self, mark: Mark) {
         self.line_count += 1;
         if let Some(cluster) = mark.cluster {
+            // One full backup in the file makes it cover all keys.
+            if mark.prefixes.is_empty() || (self.first_count > 0 && self.prefixes.is_empty()) {
+                self.prefixes.clear();
+            } else {
+                self.prefixes.extend(mark.prefixes);
+            }
             self.first_count += 1;
             self.cluster.extend(cluster);
         }
@@ -102,6 +116,25 @@ impl Marks {
             self.last_count += 1;
             self.declared_line_count = self.declared_line_count.saturating_add(count);
         }
+    }
+
+    /// Returns `false` if the backup was limited to other or longer prefixes.
+    pub fn covers(&self, prefix: &str) -> bool {
+        self.prefixes.is_empty() || self.prefixes.iter().any(|covered| prefix.starts_with(covered))
+    }
+
+    /// Returns the IDs that a restore of this file records. They depend on its prefixes, so that the restore of a part does not count as
+    /// that of the whole cluster.
+    pub fn restored_ids(&self) -> Vec<ClusterId> {
+        let narrow = |ClusterId(id), prefix: &String| ClusterId(hash::part(prefix, &[id.into()]) as u32);
+        self.cluster.iter().map(|id| self.prefixes.iter().fold(*id, narrow)).collect()
+    }
+
+    /// Returns `true` if the file names neither this cluster nor one from which its keys were restored.
+    pub fn is_foreign_to(&self, lineage: &Lineage) -> bool {
+        !self.cluster.is_empty()
+            && !lineage.continues(&self.cluster)
+            && !lineage.continues(&self.restored_ids())
     }
 
     /// Checks that the file has all lines that its marks declare. A file without marks, as from 0.8.0, passes.
@@ -124,7 +157,7 @@ mod tests {
     use crate::backup::Backup;
 
     fn write(keys: &[&str]) -> String {
-        let mut writer = MarkWriter::new(vec![ClusterId(7)]);
+        let mut writer = MarkWriter::new(vec![ClusterId(7)], &[]);
         let line = |key| format!("{{\"key\":\"{key}\",\"kind\":\"register\",\"value\":{{}}}}\n");
         let text: String = keys.iter().flat_map(|key| [writer.pass(&line(key)), writer.pass("")]).collect();
         text + &writer.finish()

@@ -88,7 +88,7 @@ pub async fn restore<T: RestoreTarget>(
         if options.is_dry_run { admissible_leaves } else { restore_leaves(target, &grants, false).await? };
     // From now on, this cluster's backups may replace the file.
     if is_rebuild && !backup.marks.cluster.is_empty() {
-        target.finish(&backup.marks.cluster).await?;
+        target.finish(&backup.marks.restored_ids()).await?;
     }
     Ok(report)
 }

@@ -82,7 +82,7 @@ pub async fn write_backup<S: BackupSource>(
 pub fn encode_store(store: &Store) -> String {
     let options = BackupOptions { prefix: "", includes_revocations: true, is_scoped: false };
     let mut text = String::new();
-    let mut marks = MarkWriter::new(Vec::new());
+    let mut marks = MarkWriter::new(Vec::new(), &[]);
     let writing = write_backup(store, options, |lines| {
         text += &marks.pass(lines);
         Ok(())

@@ -44,7 +44,7 @@ fn backup_of_another_cluster_is_replaced_only_after_its_restore() {
     // The node has no data directory, so each restart founds a new cluster.
     let mut node = Fixture::new("backup-lineage", "");
     let back_up = "rumormill backup --output all.jsonl";
-    node.run(&format!("{FILL}; {back_up}; {back_up}"));
+    node.run(&format!("{FILL}; {back_up}; {back_up}; rumormill backup app/1 --output part.jsonl"));
     let original = node.read("all.jsonl");
     node.restart_node();
     for restore in ["--import", "--dry-run"] {
@@ -52,6 +52,10 @@ fn backup_of_another_cluster_is_replaced_only_after_its_restore() {
         node.fails(back_up, 1, "a backup of another cluster");
     }
     assert_eq!(node.read("all.jsonl"), original);
+
+    node.run("rumormill restore part.jsonl; rumormill backup app/1 --output part.jsonl");
+    node.fails(back_up, 1, "a backup of another cluster");
+    node.fails("rumormill restore part.jsonl --prune app/ --yes", 2, "only a part of the prefix");
 
     node.run("rumormill restore all.jsonl");
     let peer = node.peer("backup-lineage-peer", "");

@@ -59,10 +59,8 @@ async fn back_up_to_file(path: &Path, client: &Client, args: &BackupArgs) -> any
         exported = export(client, args, |lines| file.write(lines)) => exported?,
         () = stops.next() => bail!("the command was interrupted"),
     };
-    if !args.force {
-        file.require_no_loss(&exported)?;
-    }
-    file.finish(exported.summary.key_count > 0)?;
+    file.require_no_loss(&exported, args.force)?;
+    file.finish()?;
     Ok(exported.summary)
 }
 
@@ -86,8 +84,13 @@ async fn export(
     }
     let includes_revocations = args.include_revocations || (prefix.is_empty() && !is_scoped);
     let options = BackupOptions { prefix, includes_revocations, is_scoped };
+    let prefixes: Vec<String> = match scope_hiding_part_of_prefix(&before, prefix) {
+        Some(scope) => scope.iter().filter(|allowed| allowed.starts_with(prefix)).cloned().collect(),
+        None => vec![prefix.to_owned()],
+    };
     let lineage = read_lineage(client).await?;
-    let mut marks = MarkWriter::new(lineage.as_ref().map(|lineage| lineage.own.clone()).unwrap_or_default());
+    let cluster = lineage.as_ref().map(|lineage| lineage.own.clone()).unwrap_or_default();
+    let mut marks = MarkWriter::new(cluster, &prefixes);
     let summary = write_backup(&source, options, |lines| output(&marks.pass(lines))).await?;
     if summary.key_count == 0 && !prefix.is_empty() && !args.force {
         return Err(ExitError::not_found(format!(
@@ -112,10 +115,6 @@ async fn export(
         );
         warn!("{problem}");
     }
-    let prefixes = match scope_hiding_part_of_prefix(&before, prefix) {
-        Some(scope) => scope.iter().filter(|allowed| allowed.starts_with(prefix)).cloned().collect(),
-        None => vec![prefix.to_owned()],
-    };
     // Only the output of a command that succeeds gets its last line.
     output(&marks.finish())?;
     Ok(Exported { summary, prefixes, lineage })

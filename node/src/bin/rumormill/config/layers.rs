@@ -46,7 +46,7 @@ pub(crate) fn read_file(path: &Path) -> Result<ConfigLayer, InvalidConfig> {
     if text.trim().is_empty() {
         return Err(InvalidConfig::new(
             origin,
-            "it is empty; write the settings, or a comment to use the defaults",
+            "it is empty; write the settings, or use the defaults with a comment, or with {} in JSON",
         ));
     }
     let form = detect_syntax(path, &text);

@@ -76,16 +76,20 @@ impl DefaultDirectory {
     /// Logs the choice, and records this run. Call this once the node has locked the directory.
     pub(super) fn on_started(&self) {
         if !self.unused.is_empty() {
-            info!(
-                others = format_paths(&self.unused),
-                "this node has a new data directory; if one of the others is its own, pass that with --data-dir and --adopt-data"
-            );
+            let others = format_paths(&self.unused);
+            let message = "this node has a new data directory; if one of the others is its own, pass that with --data-dir and --adopt-data";
+            // A node with seeds copies their data.
+            if self.run.seeds.as_ref().is_some_and(BTreeSet::is_empty) {
+                warn!(others, "{message}");
+            } else {
+                info!(others, "{message}");
+            }
         }
         if Run::read(&self.path).is_ok_and(|last| last == self.run) {
             return;
         }
         if !self.path.ends_with(&self.run.node) {
-            info!(data_dir = %self.path.display(), "continuing with the data of an earlier run on this port");
+            warn!(data_dir = %self.path.display(), "continuing with the data of an earlier run on this port; if this is another node, give it a --data-dir");
         }
         if let Err(error) = self.run.write(&self.path) {
             warn!(%error, "failed to save {LAST_RUN_FILE}; check the data directory's disk");

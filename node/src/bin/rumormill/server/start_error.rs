@@ -14,8 +14,8 @@ pub(super) fn explain_with_default_data_dir(error: StartError) -> anyhow::Error 
             ExitError::usage(format!("cannot use the default data directory {error}; {}", data_dir::ADVICE))
         }
         StartError::Disk { source: OpenError::InUse, folder } => anyhow!(
-            "{}: another node with this name is running, or has continued with this data; choose another name with --name, or stop \
-             that node",
+            "{}: another node with this name is running, or has continued with this data; stop that node, or start an empty one with \
+             another --name",
             folder.display()
         ),
         error => explain(error),

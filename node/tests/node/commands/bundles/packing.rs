@@ -280,7 +280,16 @@ fn pattern_without_effect_is_a_warning_and_lfs_pointer_is_refused() {
         assert_contains(&warnings, r#"--exclude have no effect: "node.yaml""#);
         assert_contains(&warnings, r#"--literal have no effect: "b""#);
         assert_eq!(preview(&fixture, &format!("{source} --exclude ./sub/a")).0, "b.j2 conf");
-        for pattern in ["src/sub", "./src/sub/a", "$PWD/src/sub/a", "'src/sub/*'", "sub/a/", "sub//a"] {
+        for pattern in [
+            "src/sub",
+            "./src/sub/a",
+            "$PWD/src/sub/a",
+            "'src/sub/*'",
+            "sub/a/",
+            "sub//a",
+            "x,sub/a",
+            "'~/src/sub/a'",
+        ] {
             let command = format!("{GIT}; {APPLY} {source} --exclude {pattern}");
             fixture.fails(&command, 2, r#"does not match them: "sub/a""#);
         }

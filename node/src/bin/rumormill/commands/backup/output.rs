@@ -44,9 +44,18 @@ impl BackupFile {
 
     /// Fails if the previous file may have data that the new backup lacks by accident. A scheduled backup of a cluster that has lost its
     /// data would otherwise destroy the only copy.
-    pub(super) fn require_no_loss(&self, new: &Exported) -> anyhow::Result<()> {
-        let Exported { summary: BackupSummary { permanent_key_count, .. }, prefixes, lineage } = new;
-        if !self.has_predecessor() {
+    pub(super) fn require_no_loss(&self, new: &Exported, is_forced: bool) -> anyhow::Result<()> {
+        let Exported { summary: BackupSummary { key_count, permanent_key_count, .. }, prefixes, lineage } =
+            new;
+        if !fs::metadata(&self.target).is_ok_and(|previous| previous.len() > 0) {
+            return Ok(());
+        }
+        ensure!(
+            *key_count > 0,
+            "the backup has no keys, so the previous file was kept; if the cluster has lost its data, restore that file; otherwise \
+             check --url and the prefix, or remove it"
+        );
+        if is_forced {
             return Ok(());
         }
         let previous = Source::read(&self.target, true).map_err(|why| {
@@ -68,24 +77,15 @@ impl BackupFile {
              has lost its data, restore that file; otherwise --force replaces it",
             count_with_noun(previous_count, "key")
         );
-        let cluster = &previous.backup.marks.cluster;
         ensure!(
-            cluster.is_empty() || lineage.as_ref().is_none_or(|lineage| lineage.continues(cluster)),
+            !lineage.as_ref().is_some_and(|lineage| previous.backup.marks.is_foreign_to(lineage)),
             "the previous file was kept, because it is a backup of another cluster; if this cluster has lost its data, restore that \
              file without --import; otherwise check --url, choose another file, or pass --force to replace it"
         );
         Ok(())
     }
 
-    fn has_predecessor(&self) -> bool {
-        fs::metadata(&self.target).is_ok_and(|previous| previous.len() > 0)
-    }
-
-    pub(super) fn finish(self, has_keys: bool) -> anyhow::Result<()> {
-        ensure!(
-            has_keys || !self.has_predecessor(),
-            "the backup has no keys, so the previous file was kept; check --url and the prefix, or remove that file"
-        );
+    pub(super) fn finish(self) -> anyhow::Result<()> {
         self.file.sync_all()?;
         drop(self.file);
         Ok(atomic_file::replace(self.draft, &self.target)?)

@@ -6,6 +6,7 @@ mod checkout;
 mod working_tree;
 mod commit;
 
+use crate::args::parse::path_with_home_expanded;
 use crate::args::{Glob, PackingArgs};
 use crate::automation::render::template::check_syntax;
 use crate::os::files::mode_of;
@@ -232,15 +233,18 @@ fn check_unused_patterns(
     Ok(())
 }
 
-/// Returns the entries that `text` names if it is read as a path, from `directory` or from the working directory.
+/// Returns the entries that `text` names if it is read as a path or a list of paths, which can include `directory` itself.
 fn find_named_files(text: &str, entries: &BTreeMap<String, Entry>, directory: &Path) -> Vec<String> {
-    let path = Path::new(text);
-    let root = directory.canonicalize().ok();
-    let mut readings = vec![path];
-    for ancestor in path.ancestors() {
-        if root.is_some() && ancestor.canonicalize().ok() == root {
-            readings.extend(path.strip_prefix(ancestor));
-        }
+    let Ok(root) = directory.canonicalize() else { return Vec::new() };
+    let is_root = |path: &&Path| {
+        path.file_name() == root.file_name() || path.canonicalize().is_ok_and(|path| path == root)
+    };
+    let mut readings = Vec::new();
+    for item in text.split(',').chain([text]) {
+        let path = path_with_home_expanded(item.as_ref()).unwrap_or_else(|_| item.into());
+        let ancestors = path.ancestors().filter(is_root);
+        readings.extend(ancestors.filter_map(|ancestor| Some(path.strip_prefix(ancestor).ok()?.to_owned())));
+        readings.push(path);
     }
     let mut named = BTreeSet::new();
     for reading in readings {
