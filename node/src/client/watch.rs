@@ -38,7 +38,7 @@ pub(crate) fn requests_omitted_parts(headers: &HeaderMap) -> bool {
 }
 
 pub(crate) fn declare_omitted_parts(parts: &[String], headers: &mut HeaderMap) {
-    // A list cannot contain the empty prefix, so an empty one stands for it.
+    // A list cannot contain the empty prefix, so an empty list means that prefix.
     if parts.iter().any(String::is_empty) {
         headers.insert(OMITTED, to_header_value(&[]));
     } else if !parts.is_empty() {

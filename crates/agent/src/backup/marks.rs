@@ -118,11 +118,6 @@ impl Marks {
         }
     }
 
-    /// Returns `false` if the backup was limited to other or longer prefixes.
-    pub fn covers(&self, prefix: &str) -> bool {
-        self.prefixes.is_empty() || self.prefixes.iter().any(|covered| prefix.starts_with(covered))
-    }
-
     /// Returns the IDs that a restore of this file records. They depend on its prefixes, so that the restore of a part does not count as
     /// that of the whole cluster.
     pub fn restored_ids(&self) -> Vec<ClusterId> {

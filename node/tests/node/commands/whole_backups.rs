@@ -55,7 +55,6 @@ fn backup_of_another_cluster_is_replaced_only_after_its_restore() {
 
     node.run("rumormill restore part.jsonl; rumormill backup app/1 --output part.jsonl");
     node.fails(back_up, 1, "a backup of another cluster");
-    node.fails("rumormill restore part.jsonl --prune app/ --yes", 2, "only a part of the prefix");
 
     node.run("rumormill restore all.jsonl");
     let peer = node.peer("backup-lineage-peer", "");

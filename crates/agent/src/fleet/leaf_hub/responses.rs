@@ -99,7 +99,8 @@ fn difference(key: &Key, cached: Option<CachedKey>, store: &Store, now: Instant)
     let is_present = cached.as_ref().is_some_and(|cached| cached.is_present);
     let cached_id = cached.and_then(|cached| cached.write);
     let is_omitted = write.is_none() && store.get(key).next().is_some();
-    if !is_omitted && write.as_ref().map(|write| &write.id) == cached_id.as_ref().filter(|_| is_present) {
+    let present_id = if is_present { cached_id.as_ref() } else { None };
+    if !is_omitted && write.as_ref().map(|write| &write.id) == present_id {
         return None;
     }
     let has_seen_cached =

@@ -197,7 +197,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
             }
         }
     }
-    // The node has left already, or was told not to wait for that.
+    // The node has already left, or must stop without a leave.
     node.shutdown_now().await;
     node.shutdown_checked().await.map_err(flush_error)?;
     info!("stopped");

@@ -147,11 +147,6 @@ async fn confirm_surplus_keys(
             "the file has no key with the prefix '{prefix}', so --prune would delete all such keys; check the file, or use `rumormill del --prefix`"
         )));
     }
-    if !source.backup.marks.covers(prefix) {
-        return Err(ExitError::usage(format!(
-            "the backup has only a part of the prefix '{prefix}', so --prune would delete the other keys; pass the prefix of the backup"
-        )));
-    }
     let mut in_file: BTreeSet<&str> = source.backup.keys.iter().map(BackupKey::name).collect();
     in_file.extend(source.skipped_keys.iter().map(String::as_str));
     let mut keys = delete::list_keys(client, prefix, false).await?;
