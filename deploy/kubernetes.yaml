@@ -77,11 +77,13 @@ spec:
             # Accepts both IPv4 and IPv6.
             - name: RUMORMILL_LISTEN
               value: "[::]:7700"
-            # The headless service gives each pod its own DNS name.
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # The headless service gives each pod its own DNS name. The namespace distinguishes the pods of two installations.
             - name: RUMORMILL_ADVERTISE
-              value: http://$(RUMORMILL_NAME).rumormill:7700
+              value: http://$(RUMORMILL_NAME).rumormill.$(POD_NAMESPACE).svc:7700
             - name: RUMORMILL_JOIN
-              value: http://rumormill:7700
+              value: http://rumormill.$(POD_NAMESPACE).svc:7700
             # A new pod stays unready while it cannot reach the pods that have the data, which stops a rolling update.
             # Remove this variable if you run a single replica.
             - name: RUMORMILL_REQUIRE_SEED

@@ -155,6 +155,12 @@ impl Address {
         &self.0
     }
 
+    /// Returns the address whose name has been resolved to this one, if the result is a loopback address.
+    pub(crate) fn name_on_loopback(&self) -> Option<&str> {
+        let (url, number) = self.0.split_once('#')?;
+        number.parse::<core::net::IpAddr>().ok()?.is_loopback().then_some(url)
+    }
+
     /// Returns the host name or IP address. An IPv6 address is returned without brackets.
     pub fn host(&self) -> &str {
         let (_, rest) = self.0.split_once("://").expect("validated in `new`");

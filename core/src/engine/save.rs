@@ -41,7 +41,7 @@ impl<S: State> Engine<S> {
     /// They remain contacts for ten minutes, or until this node meets a member if that takes longer, so that a
     /// second restart does not lose them.
     pub fn rejoin(&mut self, mut contacts: Vec<Address>, now: Instant) {
-        contacts.retain(|address| Some(address) != self.config.address.as_ref());
+        contacts.retain(|address| !self.is_own_address(address));
         for address in &contacts {
             let is_configured = self.is_seed(address);
             self.join(address.clone(), now);

@@ -59,7 +59,7 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn reconnect_addresses(&self) -> Vec<Address> {
         let mut addresses: Vec<Address> = self.seeds.other_addresses().cloned().collect();
-        addresses.retain(|address| Some(address) != self.config.address.as_ref());
+        addresses.retain(|address| !self.is_own_address(address));
         if self.dials_only_seeds() || !(self.is_outbound_only() || addresses.is_empty()) {
             return addresses;
         }
@@ -79,7 +79,7 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn configured_seeds(&self) -> Vec<Address> {
         let addresses = self.seeds.configured_addresses();
-        addresses.filter(|address| Some(*address) != self.config.address.as_ref()).cloned().collect()
+        addresses.filter(|address| !self.is_own_address(address)).cloned().collect()
     }
 
     /// Removes a seed.

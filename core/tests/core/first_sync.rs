@@ -5,7 +5,7 @@ use rumormill_core::config::LimiterConfig;
 use rumormill_core::config::SeedPolicy;
 use rumormill_core::engine::{Notice, Readiness, SyncState};
 use rumormill_core::store::{Key, Limits, Value};
-use rumormill_core::{Duration, EngineConfig, Generation, Store, Strategy, Tuning, Writer};
+use rumormill_core::{Address, Duration, EngineConfig, Generation, Store, Strategy, Tuning, Writer};
 
 const KEYS: usize = 200;
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -397,6 +397,22 @@ fn empty_node_starts_without_its_seed_only_if_it_has_synchronised() {
     start_with_other_seeds(&mut alone, "b", &[]);
     run_until_synced(&mut alone, "b");
     assert_eq!(state(&restart_alone(alone, "b"), "b"), SyncState::Starting);
+}
+
+#[test]
+fn own_name_on_loopback_is_not_an_awaited_seed() {
+    for (number, expected) in [("127.0.1.1", SyncState::Synced), ("192.0.2.1", SyncState::Starting)] {
+        let mut net = Net::empty();
+        let mut config = config("a", &[], paced());
+        config.seed_policy = SeedPolicy::OtherSeeds;
+        let own = config.address.as_ref().expect("an address");
+        let seed = Address::new(&format!("{own}#{number}")).expect("a valid address");
+        net.silent_addresses.extend([seed.clone()]);
+        config.join.push(seed);
+        net.start(config, 1);
+        net.run(Duration::from_secs(11));
+        assert_eq!(state(&net, "a"), expected, "{number}");
+    }
 }
 
 #[test]

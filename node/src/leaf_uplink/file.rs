@@ -106,7 +106,9 @@ impl std::str::FromStr for LeafFile {
         let key = fields.key.parse().map_err(|_| LeafFileError::Damaged)?;
         let mut hubs = Vec::new();
         for url in fields.hubs {
-            let address = parse_address(&url, true)?;
+            // In this format, a hub without a scheme and a port means port 80.
+            let scheme = if url.contains("://") { "" } else { "http://" };
+            let address = parse_address(&format!("{scheme}{}", url.trim()), true)?;
             hubs.push((url, address));
         }
         if hubs.is_empty() {

@@ -23,12 +23,13 @@ pub fn container() -> Value {
     set.expect("a StatefulSet")["spec"]["template"]["spec"]["containers"][0].clone()
 }
 
-/// Returns the environment variables of a pod, with their references resolved.
+/// Returns the environment variables of a pod in the namespace `default`, with their references resolved.
 pub fn pod_environment(pod: &str) -> BTreeMap<String, String> {
     let mut environment = BTreeMap::<String, String>::new();
     for variable in container()["env"].as_array().expect("a list") {
         let mut value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
             Some("metadata.name") => pod.to_owned(),
+            Some("metadata.namespace") => "default".to_owned(),
             _ => variable["value"].as_str().expect("a literal value").to_owned(),
         };
         for (name, known) in &environment {

@@ -65,7 +65,7 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the node has a seed other than itself.
     #[doc(hidden)]
     pub fn has_other_seed(&self) -> bool {
-        self.seeds.other_addresses().any(|address| Some(address) != self.config.address.as_ref())
+        self.seeds.other_addresses().any(|address| !self.is_own_address(address))
     }
 
     /// Returns `true` if the node has synchronised with a peer since it started, or has no seed that could lead to one.
@@ -152,7 +152,13 @@ impl<S: State> Engine<S> {
 
     /// Returns the seeds besides this node from which it expects a response.
     pub(in crate::engine) fn other_seeds(&self) -> impl Iterator<Item = &Seed> {
-        self.seeds.expected().filter(|seed| Some(&seed.address) != self.config.address.as_ref())
+        self.seeds.expected().filter(|seed| !self.is_own_address(&seed.address))
+    }
+
+    /// Returns `true` for the advertised address, also if its name has resolved to loopback, as a machine's own name often does.
+    pub(in crate::engine) fn is_own_address(&self, address: &Address) -> bool {
+        let Some(own) = &self.config.address else { return false };
+        address == own || address.name_on_loopback() == Some(own.as_str())
     }
 
     fn seeds_from_startup(&self) -> impl Iterator<Item = &Seed> {

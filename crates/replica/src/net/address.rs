@@ -15,6 +15,8 @@ pub const OBSERVE_PATH: &str = "/observe";
 /// The path of a node's tunnel WebSocket.
 pub const TUNNEL_PATH: &str = "/tunnel";
 
+const DEFAULT_PORT: u16 = 7700;
+
 /// An error from parsing a node address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidAddress {
@@ -37,7 +39,7 @@ pub fn gossip_address(socket: SocketAddr) -> Address {
 }
 
 /// Parses `host:port`, a dashboard URL (`http://host:port`) or a gossip URL (`ws://host:port/gossip`) into a
-/// gossip address.
+/// gossip address. A host without a scheme and a port means port 7700.
 ///
 /// ```
 /// let address = rumormill_replica::net::address::join_address("http://127.0.0.1:7700/")?;
@@ -60,7 +62,7 @@ pub fn parse_address(text: &str, allows_https: bool) -> Result<Address, InvalidA
     if trimmed.is_empty() {
         return Err(invalid("it is empty"));
     }
-    let url = if trimmed.contains("://") { trimmed.to_owned() } else { format!("http://{trimmed}") };
+    let url = to_url(trimmed);
     let uri: Uri = url.parse().map_err(|error| invalid(&format!("it is not a URL ({error})")))?;
     let is_https = match uri.scheme_str() {
         Some("http" | "ws") => false,
@@ -95,6 +97,17 @@ pub fn parse_address(text: &str, allows_https: bool) -> Result<Address, InvalidA
     let url =
         if is_https { format!("wss://{authority}{TUNNEL_PATH}") } else { format!("ws://{authority}{path}") };
     Address::new(&url).map_err(|error| invalid(&format!("it {error}")))
+}
+
+/// Completes an address without a scheme. Unlike a URL, it implies the default port of a node.
+#[doc(hidden)]
+pub fn to_url(text: &str) -> String {
+    if text.contains("://") {
+        return text.to_owned();
+    }
+    let (authority, path) = text.split_at(text.find('/').unwrap_or(text.len()));
+    let has_port = authority.rsplit(']').next().is_some_and(|end| end.contains(':'));
+    if has_port { format!("http://{text}") } else { format!("http://{authority}:{DEFAULT_PORT}{path}") }
 }
 
 /// Returns `true` if the address leads through a node's tunnel.
@@ -182,7 +195,9 @@ mod tests {
     fn all_address_forms_are_normalised() {
         check("127.0.0.1:7700", Ok("ws://127.0.0.1:7700/gossip"));
         check("http://host:1/", Ok("ws://host:1/gossip"));
-        check("host", Ok("ws://host/gossip"));
+        check("host", Ok("ws://host:7700/gossip"));
+        check("[::1]", Ok("ws://[::1]:7700/gossip"));
+        check("http://host", Ok("ws://host/gossip"));
         check("ws://[::1]:7700/gossip", Ok("ws://[::1]:7700/gossip"));
         check("ws://proxy/nodes/a", Ok("ws://proxy/nodes/a"));
         check(" localhost:7700 ", Ok("ws://localhost:7700/gossip"));

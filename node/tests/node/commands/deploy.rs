@@ -158,7 +158,7 @@ fn kubernetes_pods_form_a_ready_cluster() {
     let parts = kubernetes::resources();
     let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("a StatefulSet");
     let container = kubernetes::container();
-    let service = set["spec"]["serviceName"].as_str().expect("a name");
+    let service = &format!("{}.default.svc", set["spec"]["serviceName"].as_str().expect("a name"));
     let pod = |number| {
         let pod = format!("rumormill-{number}");
         (format!("{pod}.{service}"), kubernetes::pod_environment(&pod))

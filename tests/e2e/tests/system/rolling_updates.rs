@@ -71,7 +71,9 @@ impl StatefulSet {
         let mut records = String::new();
         if !self.is_dns_down {
             for (number, address) in running.chain(starting) {
-                records += &format!("{address} rumormill\n{address} rumormill-{number}.rumormill\n");
+                records += &format!(
+                    "{address} rumormill.default.svc\n{address} rumormill-{number}.rumormill.default.svc\n"
+                );
             }
         }
         fs::write(directory().join("hosts"), records).expect("write the records");

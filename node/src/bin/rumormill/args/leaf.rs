@@ -4,7 +4,7 @@ use super::target::TargetNode;
 use clap::{Args, Subcommand};
 use rumormill_core::NodeId;
 use rumormill_node::InvalidAddress;
-use rumormill_node::address::parse_address;
+use rumormill_node::address::{parse_address, to_url};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LeafCommand {
@@ -69,5 +69,5 @@ pub(crate) struct LeafGrantArgs {
 
 fn parse_hub(url: &str) -> Result<String, InvalidAddress> {
     parse_address(url, true)?;
-    Ok(url.trim().to_owned())
+    Ok(to_url(url.trim()))
 }

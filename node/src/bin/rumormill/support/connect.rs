@@ -40,7 +40,7 @@ pub(crate) const CONCURRENCY: usize = 32;
 const READY_WAIT: Duration = Duration::from_secs(10);
 const READY_PAUSE: Duration = Duration::from_millis(100);
 
-const PORT_HINT: &str = "an address without a port means port 80, but nodes listen on port 7700 by default";
+const PORT_HINT: &str = "a URL without a port means port 80, but nodes listen on port 7700 by default";
 
 /// The file of `--node-config`, if the command has one.
 pub(crate) static NODE_CONFIG_IN_USE: OnceLock<PathBuf> = OnceLock::new();
