@@ -159,7 +159,7 @@ fn describe_place(address: &Option<Address>) -> String {
 
 fn describe_wait(awaited_seeds: &[Address]) -> String {
     if awaited_seeds.is_empty() {
-        return "; retry later, and check the logs of its peers".to_owned();
+        return "; retry later, and check the logs of its peers, or call `accept_data_loss` if the only replica with the data is lost".to_owned();
     }
     let seeds: Vec<&str> = awaited_seeds.iter().map(Address::as_str).collect();
     format!(

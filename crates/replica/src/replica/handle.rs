@@ -195,6 +195,7 @@ impl<S: SendState> Replica<S> {
     ///
     /// A replica without seeds waits 1.5 s for its former peers. Otherwise it needs the state of a synced peer, or a response from every seed. A
     /// [restored](super::ReplicaBuilder::restore) replica that has been synced before waits at most 10 s for a peer, unless one rejects it.
+    /// A transfer that has begun must end, so if its only source is lost, the replica waits for [`accept_data_loss`](Self::accept_data_loss).
     ///
     /// # Errors
     /// Fails if a seed has rejected the replica and no peer can replace that seed, if another member has the replica's name, or if it
@@ -217,8 +218,10 @@ impl<S: SendState> Replica<S> {
         }
     }
 
-    /// Ends the wait for seeds that do not respond or reject the replica, so that the replica is synced with the state that it has. Returns `false` if it was
-    /// not waiting. Use this for the first replica of a new cluster, or if all others are permanently lost.
+    /// Ends the wait for seeds that do not respond or reject the replica, or for a transfer that has stalled for two minutes. The replica is then
+    /// synced with the state that it has. Returns `false` if it was not waiting.
+    ///
+    /// Use this for the first replica of a new cluster, or if all others are permanently lost.
     ///
     /// # Errors
     /// Fails if the replica has stopped.
@@ -292,7 +295,7 @@ impl<S: SendState> Replica<S> {
         }
     }
 
-    /// Hands the state to a peer, leaves the cluster and stops, within about five seconds.
+    /// Hands the state to a peer, leaves the cluster and stops. The handoff takes at most five seconds, and ends after two without progress.
     ///
     /// If no peer confirms all writes, this logs a warning and stops anyway. [`leave`](Self::leave) fails instead.
     pub async fn shutdown(&self) {
