@@ -39,9 +39,6 @@ use std::fmt;
 ///
 /// std::fs::write("bloom.tmp", replica.save().await?)?;
 /// std::fs::rename("bloom.tmp", "bloom.bin")?;
-/// if let Err(error) = replica.leave().await {
-///     eprintln!("{error}");
-/// }
 /// replica.shutdown().await;
 /// # Ok(())
 /// # }

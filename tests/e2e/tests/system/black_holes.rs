@@ -80,6 +80,14 @@ pub(crate) fn forgotten_connections_and_a_small_mtu_are_repaired() {
     let write = r#"curl -s -o /dev/null -w 'HTTP %{http_code}' --oauth2-bearer "$(rumormill token --role write)" \
         -X PUT 'localhost:7700/api/v1/keys/key?acks=2' --json '{"value":1}'"#;
     first.wait_for(write, "HTTP 200");
+    // On a busy machine, the nodes could otherwise replace their link before the next write.
+    let names = [&first.name, &second.name];
+    for (name, other) in names.into_iter().zip([&second.address, &first.address]) {
+        network.configure(&format!(
+            "ip netns exec {name} nft 'add table dials; add chain dials input {{ type filter hook input priority 0; }}; \
+             add rule dials input ip saddr {other} tcp flags syn drop'"
+        ));
+    }
     let ports =
         first.run(&format!("ss -Htn state established dst {} | grep -oE ':[0-9]{{5}}'", second.address));
     for port in ports.lines().filter_map(|line| line.strip_prefix(':')) {
@@ -88,7 +96,11 @@ pub(crate) fn forgotten_connections_and_a_small_mtu_are_repaired() {
             cluster.drop_packets(index, &format!("tcp dport {port}"));
         }
     }
-    assert!(first.run(write).contains("HTTP 202"));
+    let response = first.run(write);
+    assert!(response.contains("HTTP 202"), "{response} with the ports {ports}");
+    for name in names {
+        network.configure(&format!("ip netns exec {name} nft delete table dials"));
+    }
     first.wait_for(write, "HTTP 200");
 
     cluster.drop_packets(2, "ip length > 1400");

@@ -130,7 +130,11 @@ fn undo_writes(terminal: &Terminal) {
     for rollback in rollbacks.lines() {
         run("rumormill set app/pool bad");
         let confirmed = rollback.replace("rumormill rollback", "rumormill rollback --yes");
-        run(&confirmed.replace("10m", good_time).replace("bb00a3c0a108c6ea", good_version));
+        let command = confirmed.replace("10m", good_time).replace("bb00a3c0a108c6ea", good_version);
+        // The store also has a counter, which no rollback can restore.
+        let expected_status = u8::from(rollback.contains("--all"));
+        let output = run(&format!("{command} && echo status 0 || echo status $?"));
+        assert!(output.ends_with(&format!("status {expected_status}\n")), "{output}");
         assert_eq!(run("rumormill get app/pool"), "good\n", "{rollback}");
     }
 

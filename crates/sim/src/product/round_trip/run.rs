@@ -8,6 +8,7 @@ use crate::swarm::picker::Picker;
 use rumormill_agent::backup::{Backup, BackupKey};
 use rumormill_agent::fleet::{Bundle, manifest_of, missing_chunks};
 use rumormill_agent::keys::reserved::is_reserved;
+use rumormill_api::restores::ClusterId;
 use rumormill_core::store::{Key, Limits, Reading, Value};
 use rumormill_core::{Duration, State};
 use std::collections::BTreeMap;
@@ -29,7 +30,8 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     let mut source = start_cluster(SOURCE_NODES, seed, is_verbose);
     fill(&mut source, &mut picker, seed);
     let mut backup = source.back_up(0);
-    backup.marks.cluster = source.process_mut(0).agent.cluster_lineage().own;
+    // The two clusters have the same IDs, because their nodes have the same names and start times.
+    backup.marks.cluster = vec![ClusterId(1)];
 
     // The clock of this cluster is behind, so the longest TTL exceeds its limit.
     let mut target = start_cluster(2, seed, is_verbose);
