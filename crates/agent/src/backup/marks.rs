@@ -31,9 +31,10 @@ pub struct MarkWriter {
 /// The marks of a file, which can consist of several backups.
 #[derive(Debug, Clone, Default)]
 pub struct Marks {
-    pub cluster: Vec<ClusterId>,
-    /// Empty if the file covers all keys, or has no marks.
-    prefixes: Vec<String>,
+    cluster: Vec<ClusterId>,
+    /// The IDs that a restore of this file records. Those of a backup depend on its prefixes, so that the restore of a part does not count
+    /// as that of the whole cluster.
+    pub restored_ids: Vec<ClusterId>,
     first_count: u64,
     last_count: u64,
     declared_line_count: u64,
@@ -103,12 +104,8 @@ impl Marks {
     pub(super) fn add_line(&mut self, mark: Mark) {
         self.line_count += 1;
         if let Some(cluster) = mark.cluster {
-            // One full backup in the file makes it cover all keys.
-            if mark.prefixes.is_empty() || (self.first_count > 0 && self.prefixes.is_empty()) {
-                self.prefixes.clear();
-            } else {
-                self.prefixes.extend(mark.prefixes);
-            }
+            let narrow = |ClusterId(id), prefix: &String| ClusterId(hash::part(prefix, &[id.into()]) as u32);
+            self.restored_ids.extend(cluster.iter().map(|id| mark.prefixes.iter().fold(*id, narrow)));
             self.first_count += 1;
             self.cluster.extend(cluster);
         }
@@ -118,18 +115,11 @@ impl Marks {
         }
     }
 
-    /// Returns the IDs that a restore of this file records. They depend on its prefixes, so that the restore of a part does not count as
-    /// that of the whole cluster.
-    pub fn restored_ids(&self) -> Vec<ClusterId> {
-        let narrow = |ClusterId(id), prefix: &String| ClusterId(hash::part(prefix, &[id.into()]) as u32);
-        self.cluster.iter().map(|id| self.prefixes.iter().fold(*id, narrow)).collect()
-    }
-
     /// Returns `true` if the file names neither this cluster nor one from which its keys were restored.
     pub fn is_foreign_to(&self, lineage: &Lineage) -> bool {
         !self.cluster.is_empty()
             && !lineage.continues(&self.cluster)
-            && !lineage.continues(&self.restored_ids())
+            && !lineage.continues(&self.restored_ids)
     }
 
     /// Checks that the file has all lines that its marks declare. A file without marks, as from 0.8.0, passes.
@@ -169,6 +159,15 @@ mod tests {
             write(&["a"]),
             concat!(r#"{"key":"a","kind":"register","value":{},"backup":{"cluster":[7],"lines":1}}"#, "\n")
         );
+    }
+
+    #[test]
+    fn backup_of_a_prefix_does_not_count_as_full_next_to_a_full_one() {
+        let mut writer = MarkWriter::new(vec![ClusterId(8)], &["b".to_owned()]);
+        let part = writer.pass(r#"{"key":"b","kind":"register","value":1}"#) + &writer.finish();
+        let restored_ids = marks(&(write(&["a"]) + &part)).restored_ids;
+        assert_eq!(restored_ids, [ClusterId(7), marks(&part).restored_ids[0]]);
+        assert!(!restored_ids.contains(&ClusterId(8)));
     }
 
     #[test]

@@ -87,8 +87,8 @@ pub async fn restore<T: RestoreTarget>(
     report.admitted_leaves =
         if options.is_dry_run { admissible_leaves } else { restore_leaves(target, &grants, false).await? };
     // From now on, this cluster's backups may replace the file.
-    if is_rebuild && !backup.marks.cluster.is_empty() {
-        target.finish(&backup.marks.restored_ids()).await?;
+    if is_rebuild && !backup.marks.restored_ids.is_empty() {
+        target.finish(&backup.marks.restored_ids).await?;
     }
     Ok(report)
 }

@@ -31,14 +31,14 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     fill(&mut source, &mut picker, seed);
     let mut backup = source.back_up(0);
     // The two clusters have the same IDs, because their nodes have the same names and start times.
-    backup.marks.cluster = vec![ClusterId(1)];
+    backup.marks.restored_ids = vec![ClusterId(1)];
 
     // The clock of this cluster is behind, so the longest TTL exceeds its limit.
     let mut target = start_cluster(2, seed, is_verbose);
     let interrupted_run = RestoreRun { writes_max: picker.between(0, 30) as usize, ..RestoreRun::default() };
     let was_interrupted = target.restore(0, &backup, interrupted_run).is_err();
     if was_interrupted {
-        assert!(!target.process_mut(0).agent.cluster_lineage().continues(&backup.marks.cluster));
+        assert!(!target.process_mut(0).agent.cluster_lineage().continues(&backup.marks.restored_ids));
         let mut removals = backup.leaves.clone();
         removals.retain(|record| record.grant.is_none());
         assert_eq!(
@@ -57,7 +57,7 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     );
     for node in target.running() {
         assert_eq!(contents(&target, node).len(), backup.keys.len());
-        assert!(target.process_mut(node).agent.cluster_lineage().continues(&backup.marks.cluster));
+        assert!(target.process_mut(node).agent.cluster_lineage().continues(&backup.marks.restored_ids));
         assert_eq!(target.agent(node).revoked_tokens(), source.agent(0).revoked_tokens());
         assert_eq!(target.agent(node).leaf_records(""), source.agent(0).leaf_records(""));
     }

@@ -31,7 +31,7 @@ pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
     if let Some(aborted) = &done.aborted {
         aborts::report(aborted, args.target.json)?;
     }
-    let printed = match (args.target.json, done.changes.is_empty(), done.applied) {
+    match (args.target.json, done.changes.is_empty(), done.applied) {
         (true, ..) => print_json(&done),
         (false, true, _) if aborted_count(&done) > 0 => match &args.key {
             Some(key) => print(&format!("{key} keeps its stable value\n")),
@@ -40,8 +40,7 @@ pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
         (false, true, _) => print(&format!("nothing to roll back{skipped}\n")),
         (false, false, true) => print(&format!("rolled back {keys}{skipped}\n")),
         (false, false, false) => print(&format!("would roll back {keys}{skipped}\n")),
-    };
-    printed?;
+    }?;
     ensure!(
         done.skipped.is_empty() || args.dry_run,
         "the rollback is partial, because the history cannot restore {}; use a backup for them, or a narrower prefix",

@@ -45,13 +45,12 @@ impl BackupFile {
     /// Fails if the previous file may have data that the new backup lacks by accident. A scheduled backup of a cluster that has lost its
     /// data would otherwise destroy the only copy.
     pub(super) fn require_no_loss(&self, new: &Exported, is_forced: bool) -> anyhow::Result<()> {
-        let Exported { summary: BackupSummary { key_count, permanent_key_count, .. }, prefixes, lineage } =
-            new;
+        let Exported { summary, prefixes, lineage } = new;
         if !fs::metadata(&self.target).is_ok_and(|previous| previous.len() > 0) {
             return Ok(());
         }
         ensure!(
-            *key_count > 0,
+            summary.key_count > 0,
             "the backup has no keys, so the previous file was kept; if the cluster has lost its data, restore that file; otherwise \
              check --url and the prefix, or remove it"
         );
@@ -70,6 +69,7 @@ impl BackupFile {
                  file, or pass --force to replace it"
             );
         }
+        let permanent_key_count = summary.permanent_key_count;
         let previous_count = previous.backup.keys.iter().filter(|key| key.is_permanent()).count() as u64;
         ensure!(
             previous_count <= 2 * permanent_key_count,
