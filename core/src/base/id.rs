@@ -155,6 +155,11 @@ impl Address {
         &self.0
     }
 
+    /// Returns the URL without the IP address to which its name has been resolved.
+    pub(crate) fn url(&self) -> &str {
+        self.0.split_once('#').map_or(&self.0, |(url, _)| url)
+    }
+
     /// Returns the address whose name has been resolved to this one, if the result is a loopback address.
     pub(crate) fn name_on_loopback(&self) -> Option<&str> {
         let (url, number) = self.0.split_once('#')?;

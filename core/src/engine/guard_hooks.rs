@@ -7,17 +7,17 @@ use super::Engine;
 use crate::id::{Address, LinkId, NodeId};
 use crate::state::State;
 use crate::store::Store;
-use crate::sync::Repairs;
+use crate::sync::{Hashes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{CloseCode, CloseReason, Hello};
+use crate::wire::{Cause, CloseCode, CloseReason, Hello, IdentitySummary};
 use alloc::vec::Vec;
 
 /// The values that the engine shares with the driver's guard. A handshake announces the first two, unless they are `None`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct GuardValues {
     epoch_id: Option<u32>,
-    cluster_fingerprint: Option<u32>,
+    identity: Option<IdentitySummary>,
     /// The sender of the latest merged delta, or `Some(None)` after a local write, until a guard takes it.
     merge_source: Option<Option<NodeId>>,
 }
@@ -31,8 +31,8 @@ impl GuardValues {
         self.epoch_id
     }
 
-    pub(super) fn cluster_fingerprint(&self) -> Option<u32> {
-        self.cluster_fingerprint
+    pub(super) fn identity(&self) -> Option<IdentitySummary> {
+        self.identity
     }
 }
 
@@ -43,10 +43,33 @@ impl<S: State> Engine<S> {
         self.guard.epoch_id = Some(id);
     }
 
-    /// Sets the hash of the cluster's identity that further handshakes announce. See [`Hello::compares_identities`].
-    #[doc(hidden)]
-    pub fn set_cluster_fingerprint(&mut self, fingerprint: u32) {
-        self.guard.cluster_fingerprint = Some(fingerprint);
+    /// Sets what further handshakes announce about the cluster's identity, and whether the node has a cluster yet.
+    pub(crate) fn set_identity(&mut self, summary: IdentitySummary, has_cluster: bool) {
+        self.guard.identity = Some(summary);
+        let lacked_cluster = core::mem::replace(&mut self.first_sync.lacks_cluster, !has_cluster);
+        // The first sync has ignored the comparisons so far.
+        if lacked_cluster && has_cluster {
+            for peer in self.links.peers() {
+                self.outbox(&peer).queue_summary(Hashes::All, Cause::Join);
+            }
+        }
+    }
+
+    /// Returns the time of the latest input.
+    pub(crate) fn time(&self) -> Instant {
+        self.now
+    }
+
+    /// Returns the number of writes in the state that this process has not made.
+    pub(crate) fn received_write_count(&self) -> u64 {
+        self.state.version().writes.saturating_sub(self.first_sync.own_write_count)
+    }
+
+    pub(crate) fn has_other_member(&self) -> bool {
+        let mut members = self.members().iter();
+        members.any(|member| {
+            member.id != self.config.id && member.status.is_active() && member.role().is_replica()
+        })
     }
 
     /// Returns the source of the latest merge or write since the previous call. A [`Store`] records its sources itself.
@@ -76,25 +99,31 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Returns the seeds that have not responded, and are not members either. Saved contacts do not count.
-    #[doc(hidden)]
-    pub fn unanswered_seeds(&self) -> Vec<Address> {
-        self.other_seeds().filter(|seed| self.is_unanswered(seed)).map(|seed| seed.address.clone()).collect()
+    /// Returns the seed that leads to the peer with this advertised address. Saved contacts do not count.
+    pub(crate) fn seed_leading_to(&self, link: LinkId, peer: &Address) -> Option<&Address> {
+        let dialled = self.dialled_seed(link);
+        let mut seeds = self.seeds.given().map(|seed| &seed.address);
+        seeds.find(|seed| Some(*seed) == dialled || seed.url() == peer.url())
     }
 
-    /// Returns `true` if a seed may still lead to a cluster whose data this node has not received.
-    #[doc(hidden)]
-    pub fn may_find_cluster_at_seeds(&self) -> bool {
-        if self.awaits_seed() {
-            return true;
+    /// Returns `true` if this node has dialled the link to a seed, or has found its peer at one. Saved contacts do not count.
+    pub(crate) fn is_link_to_seed(&self, link: LinkId, peer: &NodeId) -> bool {
+        let dialled = self.dialled_seed(link);
+        let is_established = self.links.established_to(peer).contains(&link);
+        self.seeds.given().any(|seed| {
+            Some(&seed.address) == dialled || (is_established && self.node_at_seed(seed) == Some(peer))
+        })
+    }
+
+    /// Records that another cluster has refused this node on the link.
+    pub(crate) fn on_refused(&mut self, link: LinkId, now: Instant) {
+        if let Some(seed) = self.dialled_seed(link).cloned() {
+            self.seeds.on_refused(&seed, now);
         }
-        self.other_seeds().next().is_some()
-            && (self.caught_up_at().is_none() || !self.unanswered_seeds().is_empty())
     }
 
     /// Returns `true` if the node has [rejoined](Self::rejoin) through this address.
-    #[doc(hidden)]
-    pub fn was_saved_contact(&self, address: &Address) -> bool {
+    pub(crate) fn was_saved_contact(&self, address: &Address) -> bool {
         self.saved_contacts.contains(address)
     }
 

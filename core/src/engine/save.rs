@@ -62,7 +62,15 @@ impl<S: State> Engine<S> {
     /// A member that has left is included for ten minutes, because it may restart without data or seeds. If all
     /// members have left, they are included until they are purged, since the whole cluster may have been stopped.
     pub fn contacts(&self) -> Vec<Address> {
-        let others = self.members().iter().filter(|member| member.id != *self.id() && !member.is_client());
+        let retired: Vec<&Member> = self.members().iter().filter(|member| member.has_retired()).collect();
+        // A member that was renamed is still listed with its address.
+        let is_retired = |member: &Member| {
+            !member.status.is_active() && retired.iter().any(|other| other.address == member.address)
+        };
+        let others = self
+            .members()
+            .iter()
+            .filter(|member| member.id != *self.id() && !member.is_client() && !is_retired(member));
         let (mut departed, remaining): (Vec<&Member>, Vec<&Member>) =
             others.partition(|member| matches!(member.status, Status::Leaving | Status::Left));
         if !remaining.is_empty() {

@@ -31,16 +31,25 @@ pub(super) fn member_hash(node: &NodeId, address: Option<&Address>) -> u32 {
     part(node.as_str(), &[address_hash]) as u32
 }
 
+/// Returns the hash of a name or of a seed's URL. It is never 0.
+pub(super) fn text_hash(text: &str) -> u32 {
+    (part(text, &[]) as u32).max(1)
+}
+
 /// The JSON of an identity is part of the wire protocol and of the data directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Empty until the node has met a peer or is established.
+    /// Empty until the node has met a peer or has a cluster.
     pub(super) founders: BTreeSet<Process>,
     /// Whether the cluster has had data of its own.
     pub(super) is_established: bool,
 }
 
 impl Identity {
+    pub fn is_established(&self) -> bool {
+        self.is_established
+    }
+
     pub fn overlaps(&self, other: &Self) -> bool {
         !self.founders.is_disjoint(&other.founders)
     }
@@ -51,7 +60,7 @@ impl Identity {
     }
 
     /// Returns the hash that a handshake carries. It is 0 only without founders.
-    pub fn fingerprint(&self) -> u32 {
+    pub(super) fn fingerprint(&self) -> u32 {
         if self.founders.is_empty() {
             return 0;
         }

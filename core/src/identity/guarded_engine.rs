@@ -4,7 +4,7 @@
 //! it has that of the peer. Nodes with equal fingerprints need no further frame, and others exchange offers. A link whose nodes
 //! no longer agree is closed, so that its successor compares them again.
 
-use super::{Comparison, Introduction, OwnIdentity, Relation};
+use super::{Comparison, Intent, Introduction, OwnIdentity, Relation};
 use crate::engine::event::Event;
 use crate::engine::{Engine, Input, Output};
 use crate::id::{Address, LinkId, NodeId, Writer};
@@ -50,7 +50,6 @@ struct GuardedLink {
     stage: Stage,
     /// `None` until the peer has shown that it has this node's cluster name and kind of state.
     comparison: Option<Comparison>,
-    has_sent_offer: bool,
     /// Number of offers that the driver has not reported as written.
     unwritten_offers: u32,
 }
@@ -80,17 +79,16 @@ pub struct GuardedEngine<S: State> {
 impl<S: State> GuardedEngine<S> {
     /// Wraps an engine that has had no input, and whose state writes as `writer`.
     pub fn new(mut engine: Engine<S>, writer: &Writer, provenance: Option<Provenance>) -> Self {
-        let mut identity = OwnIdentity::default();
-        if let Some(Provenance { identity_record, has_synchronised }) = provenance {
+        let identity = if let Some(Provenance { identity_record, has_synchronised }) = provenance {
             engine.set_has_synchronised(has_synchronised);
-            identity = OwnIdentity::load(&identity_record, &mut engine);
+            OwnIdentity::load(&identity_record, &mut engine)
         } else if engine.state().writers().into_iter().all(|seen| seen == writer) {
             // The writes of a constructor are like those of a node that has not reached its seeds yet.
             engine.set_has_synchronised(false);
-            identity.refresh(&mut engine);
+            OwnIdentity::new(&mut engine)
         } else {
-            identity = OwnIdentity::load(&[], &mut engine);
-        }
+            OwnIdentity::load(&[], &mut engine)
+        };
         Self {
             reported_version: engine.state().version(),
             engine,
@@ -113,7 +111,8 @@ impl<S: State> GuardedEngine<S> {
     pub fn accept_data_loss(&mut self, now: Instant) -> bool {
         let lacked_data = self.engine.accept_data_loss(now);
         if lacked_data {
-            self.identity.give_up_on_seeds(&self.engine);
+            self.identity.found(&self.engine);
+            self.announce_identity(now);
         }
         lacked_data
     }
@@ -162,11 +161,11 @@ impl<S: State> GuardedEngine<S> {
             Output::Close { link, .. } => {
                 self.links.remove(link);
             }
-            Output::Event(Event::Member { id, .. }) => self.identity.on_member(id, &self.engine),
-            Output::Event(Event::Round { .. }) => {
-                self.identity.refresh(&mut self.engine);
-                self.announce_identity(now);
+            Output::Event(Event::LinkUp { .. }) if !self.identity.has_cluster() => {
+                self.announce_identity(now)
             }
+            Output::Event(Event::Round { .. }) => self.announce_identity(now),
+            Output::Event(event) => self.identity.on_event(event, &self.engine),
             _ => {}
         }
         Some(output)
@@ -184,27 +183,28 @@ impl<S: State> GuardedEngine<S> {
             Stage::Comparing { .. } => return Err(changed_identity()),
             Stage::Open => self.engine.handle(Input::Received { link: id, frame: frame.clone() }, now),
         }
+        if let Some(comparison) = &self.links[&id].comparison {
+            self.identity.on_frame(comparison, now);
+        }
         Ok(())
     }
 
     fn on_hello(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
         let config = self.engine.config();
-        let hello = wire::decode_hello(frame, Codec::Postcard, &config.handshake_name());
-        let needs_comparison = hello.is_ok_and(|hello| {
-            hello.compares_identities()
-                && !hello.is_from(config)
-                && self.engine.connects_intended_nodes(id, &hello)
-        });
+        let hello =
+            wire::decode_hello(frame, Codec::Postcard, &config.handshake_name()).ok().filter(|hello| {
+                hello.compares_identities()
+                    && !hello.is_from(config)
+                    && self.engine.connects_intended_nodes(id, hello)
+            });
         let link = self.links.get_mut(&id).expect("the caller has found the link");
         link.stage = Stage::Comparing { hello: frame.clone() };
         // The engine rejects the other handshakes, unless they are from an engine without a guard.
-        if needs_comparison {
-            self.identity.refresh(&mut self.engine);
-            let own = self.identity.get();
-            let fingerprint = wire::decode_cluster_fingerprint(frame);
-            let comparison = link.comparison.get_or_insert_with(|| Comparison::new(fingerprint, own));
-            if !comparison.is_agreed(own) {
-                return self.send_offer(id);
+        if let Some(hello) = hello {
+            let comparison = link.comparison.get_or_insert_default();
+            self.identity.on_hello(id, comparison, (&hello, frame), &mut self.engine);
+            if !comparison.is_agreed(self.identity.get()) {
+                return self.send_offer_if_changed(id, now);
             }
         }
         self.open(id, now);
@@ -212,58 +212,61 @@ impl<S: State> GuardedEngine<S> {
 
     fn on_offer(&mut self, id: LinkId, offer: &Offer, now: Instant) -> Result<(), CloseReason> {
         self.identity.refresh(&mut self.engine);
-        let Self { engine, identity, seeds_to_merge, links, .. } = self;
-        let theirs = &offer.introduction;
+        let intent = self.intent(id);
+        let Self { engine, identity, links, .. } = self;
+        let sender = (&offer.node, &offer.introduction);
         let comparison =
             links.get_mut(&id).expect("the caller has found the link").comparison.get_or_insert_default();
-        comparison.on_introduction(theirs);
-        let is_merge = engine.dialled_seed(id).is_some_and(|seed| seeds_to_merge.contains(seed));
-        let recognises = || is_merge || identity.recognises(id, &offer.node, theirs, engine);
-        let relation = comparison.judge(identity.get(), theirs, recognises);
-        if relation == Relation::Compatible {
-            identity.adopt(theirs, engine);
-        }
-        // The peer needs this node's verdict to report a refusal too.
-        self.send_offer(id);
-        if relation == Relation::Foreign {
-            return Err(CloseReason::new(CloseCode::Cluster, REFUSAL_REASON));
+        comparison.on_introduction(&offer.introduction, identity.get());
+        match identity.judge((id, intent), comparison, sender, engine, now) {
+            Relation::Compatible => identity.adopt(comparison, sender, engine, now),
+            Relation::Undecided => {}
+            Relation::Foreign => {
+                // The peer needs this node's verdict to report a refusal too.
+                self.send_offer_if_changed(id, now);
+                return Err(CloseReason::new(CloseCode::Cluster, REFUSAL_REASON));
+            }
         }
         self.announce_identity(now);
         Ok(())
     }
 
+    fn intent(&self, id: LinkId) -> Intent {
+        let is_merge = self.engine.dialled_seed(id).is_some_and(|seed| self.seeds_to_merge.contains(seed));
+        if is_merge { Intent::Merge } else { Intent::None }
+    }
+
     /// Sends a changed identity to all peers, and opens or closes their links accordingly.
     fn announce_identity(&mut self, now: Instant) {
+        self.identity.refresh(&mut self.engine);
         for id in self.links.keys().copied().collect::<Vec<_>>() {
             let link = &self.links[&id];
             let Some(comparison) = &link.comparison else { continue };
             let is_agreed = comparison.is_agreed(self.identity.get());
-            if !is_agreed && matches!(link.stage, Stage::Open) {
-                self.close(id, changed_identity(), now);
+            let has_lost_agreement = !is_agreed && matches!(link.stage, Stage::Open);
+            if let Some(refusal) =
+                comparison.check_wait(now).err().or_else(|| has_lost_agreement.then(changed_identity))
+            {
+                self.close(id, refusal, now);
                 continue;
             }
-            if comparison.has_unsent_change(self.identity.get()) {
-                self.send_offer(id);
-            }
+            self.send_offer_if_changed(id, now);
             if is_agreed {
                 self.open(id, now);
             }
         }
     }
 
-    /// Sends an offer, unless the link has carried an equal one.
-    fn send_offer(&mut self, id: LinkId) {
+    fn send_offer_if_changed(&mut self, id: LinkId, now: Instant) {
+        let intent = self.intent(id);
         let link = self.links.get_mut(&id).expect("the caller has found the link");
         let comparison = link.comparison.as_mut().expect("the caller has begun the comparison");
-        if core::mem::replace(&mut link.has_sent_offer, true)
-            && !comparison.has_unsent_change(self.identity.get())
-        {
+        if !self.identity.has_unsent_change(comparison) {
             return;
         }
-        let verdict = comparison.on_send(self.identity.get());
         let offer = Offer {
             node: self.engine.id().clone(),
-            introduction: self.identity.introduction(id, verdict, &self.engine),
+            introduction: self.identity.introduce(comparison, intent, &self.engine, now),
         };
         let body = serde_json::to_vec(&offer).expect("an offer always encodes");
         link.unwritten_offers += 1;

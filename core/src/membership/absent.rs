@@ -1,7 +1,7 @@
 //! Dials members that have recently left or become unresponsive, in case they have restarted.
 //!
 //! A restarted node may not know any peer: the first node of a cluster has no seed. For ten minutes, three
-//! other members therefore dial each absent member, independently of the gossip interval.
+//! other members therefore dial each absent member, independently of the gossip interval. They do not dial one that has retired.
 
 use super::data::Membership;
 use super::member::{Member, Status};
@@ -31,7 +31,10 @@ const EARLIER_DIALS_MAX: usize = 16;
 impl Membership {
     /// Updates the set of absent members from a changed record.
     pub(super) fn update_absent_members(&mut self, member: &Member, now: Instant) {
-        if matches!(member.status, Status::Joining | Status::Alive) || member.is_client() {
+        if matches!(member.status, Status::Joining | Status::Alive)
+            || member.is_client()
+            || member.has_retired()
+        {
             self.absent.absent_since.remove(&member.id);
             return;
         }

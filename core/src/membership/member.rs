@@ -104,7 +104,7 @@ pub struct Member {
     /// The address at which the member can be dialled. A member without one is a client node, such as a browser. It
     /// gossips only with its relay, and is not on the *ring*, the order of members from which broadcast trees are built.
     pub address: Option<Address>,
-    /// The member to which a client node is connected.
+    /// The member to which a client node is connected. A member with an address names itself once it has left permanently.
     pub relay: Option<NodeId>,
     /// The members whose probes failed, if this member is suspected. Limited to the four names
     /// that sort first.
@@ -144,6 +144,11 @@ impl Member {
     /// Returns `true` if the member is a browser tab, which submits only its own writes.
     pub fn is_browser_client(&self) -> bool {
         self.role() == PeerRole::BrowserClient
+    }
+
+    /// Returns `true` if the member has left, and is not expected to return.
+    pub(crate) fn has_retired(&self) -> bool {
+        self.status == Status::Left && self.relay.as_ref() == Some(&self.id)
     }
 
     /// Returns the role that the record implies.

@@ -214,7 +214,8 @@ impl Membership {
 
     /// Returns the address at which to dial a member, including a purged member on the redial list.
     pub(crate) fn address(&self, id: &NodeId) -> Option<Address> {
-        self.list.member(id).or_else(|| self.redials.get(id))?.address.clone()
+        let member = self.list.member(id).or_else(|| self.redials.get(id))?;
+        member.address.clone().filter(|_| !member.has_retired())
     }
 
     /// Handles a handshake from a member that was purged.

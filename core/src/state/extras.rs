@@ -141,7 +141,4 @@ pub trait StateExtras<Digest, Delta> {
 
     /// Like [`writers`](super::State::writers), but also if the state contains no data.
     fn all_writers(&self) -> Vec<&Writer>;
-
-    /// Returns `true` if all writes that the state has seen are its own.
-    fn has_only_own_writes(&self) -> bool;
 }

@@ -297,8 +297,8 @@ pub trait State: Sized {
     /// Returns the writer IDs from which this state has seen writes, or an empty list if the state contains
     /// no data.
     ///
-    /// Nodes of unrelated clusters have no writer IDs in common, so the engine uses this list to detect that
-    /// two clusters have merged. The default implementation disables that check.
+    /// Nodes of unrelated clusters have no writer IDs in common, so a bare engine uses this list to detect that
+    /// two clusters have merged. The default implementation disables that check. A replica refuses other clusters without it.
     fn writers(&self) -> Vec<&Writer> {
         Vec::new()
     }

@@ -200,8 +200,4 @@ impl StateExtras<SyncRequest, Delta> for Store {
     fn all_writers(&self) -> Vec<&Writer> {
         self.seen_writers().collect()
     }
-
-    fn has_only_own_writes(&self) -> bool {
-        self.seen_writers().all(|writer| writer == self.writer())
-    }
 }

@@ -16,11 +16,12 @@
 //!
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
-//! later, the node returns to syncing. Readiness is never withdrawn.
+//! later, the node returns to syncing. Readiness is withdrawn only while a seed refuses a node that has had no peer.
 //!
 //! Under a [`SeedPolicy`], a node that has never synchronised makes no such assumption. It waits until it has found a synced peer,
 //! or until all its seeds have responded and one of them does not wait for a seed itself. Its data does not end that wait,
-//! because that may consist of its own writes and those of other waiting nodes.
+//! because that may consist of its own writes and those of other waiting nodes. With a guard, it also waits until it has a
+//! [cluster](crate::identity).
 
 use crate::config::{EngineConfig, SeedPolicy};
 use crate::id::NodeId;
@@ -87,7 +88,7 @@ impl fmt::Display for SyncState {
 pub struct SyncStatus {
     /// The current state.
     pub state: SyncState,
-    /// `true` once the node has been synced or incomplete. It never returns to `false`.
+    /// `true` once the node has been synced or incomplete. It returns to `false` only while another cluster refuses a node without peers.
     pub is_ready: bool,
     /// The peer that sent the first batch, if any did.
     pub source: Option<NodeId>,
@@ -112,6 +113,8 @@ pub(crate) struct SyncConditions {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
     pub(crate) seeds: SeedResponses,
+    /// Whether a seed refuses the node, which has had no peer.
+    pub(crate) is_refused: bool,
     /// Whether the synced peer that the node knows of may be a member or a seed that does not respond.
     pub(crate) may_miss_synced_peer: bool,
     pub(crate) has_deficit: bool,
@@ -161,6 +164,9 @@ pub(crate) struct FirstSync {
     pub(crate) has_synchronised: bool,
     /// Set once a seed has reported that it does not wait for a seed of its own.
     pub(crate) has_unblocked_seed: bool,
+    /// Set while a guard has found no cluster for the node.
+    pub(crate) lacks_cluster: bool,
+    pub(crate) has_had_peer: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_write_count: u64,
     best_compared_peer: ComparedPeerKind,
@@ -194,6 +200,8 @@ impl FirstSync {
             is_origin_of_its_data: has_data,
             has_synchronised: has_data,
             has_unblocked_seed: false,
+            lacks_cluster: false,
+            has_had_peer: false,
             own_write_count: 0,
             best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
@@ -270,7 +278,9 @@ impl FirstSync {
             }
             // A seed that has not responded may be the only node that has the data.
             SeedResponses::Pending => true,
-            SeedResponses::Complete => !self.has_unblocked_seed || self.status.progressed_at.is_none(),
+            SeedResponses::Complete => {
+                self.lacks_cluster || !self.has_unblocked_seed || self.status.progressed_at.is_none()
+            }
         }
     }
 
@@ -308,6 +318,7 @@ impl FirstSync {
 
     /// Records a handshake or an anti-entropy message.
     pub(crate) fn on_contact(&mut self, peer: SyncPeer<'_>, now: Instant) {
+        self.has_had_peer = true;
         self.status.progressed_at.get_or_insert(now);
         if peer.first_sync_flag == SyncFlag::SYNCED && !peer.is_leaving {
             self.knows_synced_peer = true;
@@ -455,6 +466,7 @@ impl FirstSync {
         let (state, deadline) = self.state_and_deadline(facts, now);
         self.deadline = deadline;
         self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
+        self.status.is_ready &= !facts.is_refused;
         self.has_synchronised |=
             state == SyncState::Synced && self.best_compared_peer != ComparedPeerKind::None;
         if !facts.has_deficit {
@@ -476,6 +488,9 @@ impl FirstSync {
     /// Returns the state at `now`, and the time at which it expires.
     fn state_and_deadline(&self, facts: SyncConditions, now: Instant) -> (SyncState, Option<Instant>) {
         use SyncState::{Incomplete, Starting, Synced, Syncing};
+        if facts.is_refused {
+            return (Starting, None);
+        }
         if self.is_complete(facts.has_deficit) {
             return (Synced, None);
         }

@@ -12,6 +12,13 @@ use alloc::vec::Vec;
 /// Maximum delay between two attempts to dial a seed.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// Time without a further refusal after which a seed no longer counts as refusing. It is dialled several times in that period.
+const REFUSAL_TTL: Duration = Duration::from_secs(20);
+
+/// Number of immediate redials of a seed that has led to this node itself. A load balancer then chooses another node, before this
+/// one assumes that it is alone.
+const SELF_REDIALS: u32 = 3;
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Seeds {
     /// The seeds, in the order in which they were added.
@@ -28,8 +35,12 @@ pub(crate) struct Seed {
     pub(crate) last_responder: Option<NodeId>,
     failures: u32,
     retry_at: Instant,
-    /// Whether the address leads to this node itself.
-    is_self: bool,
+    /// Whether the address has led only to this node itself. A load balancer may still lead to another.
+    pub(crate) is_self: bool,
+    /// The number of times that it has led to this node.
+    self_responses: u32,
+    /// When a node of another cluster last refused this node at the address.
+    refused_at: Option<Instant>,
     /// Whether an operator has added the address to a running node.
     pub(crate) is_requested: bool,
     /// Whether the address is only a contact that an earlier generation has saved.
@@ -59,6 +70,8 @@ impl Seeds {
                 failures: 0,
                 retry_at: Instant::ZERO,
                 is_self: false,
+                self_responses: 0,
+                refused_at: None,
                 is_requested: false,
                 is_contact: false,
                 duplicate_links: 0,
@@ -75,9 +88,33 @@ impl Seeds {
         self.list.retain(|seed| seed.address != *address);
     }
 
+    /// Removes the address unless it is a configured seed.
+    pub(crate) fn remove_unless_configured(&mut self, address: &Address) {
+        self.list.retain(|seed| seed.address != *address || !(seed.is_contact || seed.is_requested));
+    }
+
     /// Returns the seeds that are not in backoff.
     pub(crate) fn due_for_dial(&self, now: Instant) -> impl Iterator<Item = &Seed> {
-        self.list.iter().filter(move |seed| !seed.is_self && now >= seed.retry_at)
+        self.list.iter().filter(move |seed| now >= seed.retry_at)
+    }
+
+    /// Returns the seeds that are configured, or that an operator has added.
+    pub(crate) fn given(&self) -> impl Iterator<Item = &Seed> {
+        self.list.iter().filter(|seed| !seed.is_contact)
+    }
+
+    pub(crate) fn on_refused(&mut self, address: &Address, now: Instant) {
+        if let Some(seed) = self.find_mut(address) {
+            seed.refused_at = Some(now);
+        }
+    }
+
+    /// Returns a configured seed at which another cluster has recently refused this node.
+    pub(crate) fn refusing(&self, now: Instant) -> Option<&Address> {
+        let mut configured = self.given().filter(|seed| !seed.is_requested);
+        configured
+            .find(|seed| seed.refused_at.is_some_and(|at| now < at + REFUSAL_TTL))
+            .map(|seed| &seed.address)
     }
 
     /// Records a failed attempt and schedules the next one with exponential backoff.
@@ -113,6 +150,7 @@ impl Seeds {
     pub(crate) fn on_node_responded(&mut self, address: &Address, node: &NodeId) {
         if let Some(seed) = self.find_mut(address) {
             seed.failures = 0;
+            seed.is_self = false;
             seed.last_responder = Some(node.clone());
         }
     }
@@ -173,11 +211,19 @@ impl Seeds {
         self.list.iter().any(|seed| !seed.is_requested && !seed.is_self && seed.last_responder.is_none())
     }
 
-    /// Records that the address leads to this node itself.
+    /// Records that the address has led to this node itself.
     pub(crate) fn mark_as_own_address(&mut self, address: &Address) {
         if let Some(seed) = self.find_mut(address) {
-            seed.is_self = true;
+            seed.is_self = seed.last_responder.is_none();
+            seed.self_responses = seed.self_responses.saturating_add(1);
         }
+    }
+
+    /// Returns `true` if the address, which has just led to this node, is worth another dial without a backoff.
+    pub(crate) fn allows_immediate_redial(&self, address: &Address) -> bool {
+        let is_early =
+            |seed: &Seed| seed.address == *address && (1..=SELF_REDIALS).contains(&seed.self_responses);
+        self.given().all(|seed| seed.is_self) && self.list.iter().any(is_early)
     }
 
     /// Returns the node that last responded at the address.
@@ -267,10 +313,20 @@ mod tests {
         seeds.on_node_responded(&address, &NodeId::new("a").expect("valid"));
         seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
         assert_eq!(due(&seeds, 2), 1);
-        let own = NodeId::new("own").expect("valid");
-        assert_eq!(seeds.last_responder_at(&address, &own).map(NodeId::as_str), Some("a"));
+    }
+
+    #[test]
+    fn seed_is_the_node_itself_only_until_it_leads_to_another() {
+        let mut seeds = Seeds::default();
+        let address = Address::new("ws://balancer:1/").expect("valid");
+        let [own, other] = ["own", "other"].map(|name| NodeId::new(name).expect("valid"));
+        seeds.add(address.clone());
         seeds.mark_as_own_address(&address);
         assert_eq!(seeds.last_responder_at(&address, &own), Some(&own));
-        assert_eq!((due(&seeds, 99), seeds.are_all_self()), (0, true));
+        assert!(seeds.are_all_self() && seeds.allows_immediate_redial(&address));
+        seeds.on_node_responded(&address, &other);
+        seeds.mark_as_own_address(&address);
+        assert_eq!(seeds.last_responder_at(&address, &own), Some(&other));
+        assert!(!seeds.are_all_self());
     }
 }

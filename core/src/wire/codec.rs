@@ -57,15 +57,21 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     }
 }
 
-/// Encodes a binary handshake, followed by the fingerprint of the sender's cluster.
-pub(crate) fn encode_hello_with_fingerprint(hello: &Hello, fingerprint: u32) -> Bytes {
-    record::encode(&(hello, fingerprint)).into()
+/// The values that follow the binary handshake of a node that [compares identities](Hello::compares_identities).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
+pub(crate) struct IdentitySummary {
+    /// A hash of the identity of the sender's cluster, or 0 if it has none.
+    pub(crate) fingerprint: u32,
+    /// A hash of the sender's seeds, or 0 from 0.8.0.
+    pub(crate) seeds: u32,
 }
 
-/// Returns the fingerprint that follows a binary handshake, or 0 if there is none. See [`Hello::compares_identities`].
-#[doc(hidden)]
-pub fn decode_cluster_fingerprint(hello: &[u8]) -> u32 {
-    record::decode_with_trailer::<Hello, u32>(hello).map_or(0, |(_, fingerprint)| fingerprint)
+pub(crate) fn encode_hello_with_summary(hello: &Hello, summary: IdentitySummary) -> Bytes {
+    record::encode(&(hello, summary)).into()
+}
+
+pub(crate) fn decode_identity_summary(hello: &[u8]) -> IdentitySummary {
+    record::decode_with_trailer::<Hello, _>(hello).map(|(_, summary)| summary).unwrap_or_default()
 }
 
 /// Encodes a frame: its number, followed by the message's type, length and body.

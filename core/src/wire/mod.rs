@@ -13,11 +13,9 @@ mod signal;
 
 pub use close::{CloseCode, CloseReason};
 pub use codec::Codec;
-#[doc(hidden)]
-pub use codec::decode_cluster_fingerprint;
 pub(crate) use codec::{
-    ReceivedFrame, decode_with_extensions, encode_hello_with_fingerprint, encode_unknown_message,
-    encode_with_extensions, encode_with_unknown_field,
+    IdentitySummary, ReceivedFrame, decode_identity_summary, decode_with_extensions,
+    encode_hello_with_summary, encode_unknown_message, encode_with_extensions, encode_with_unknown_field,
 };
 #[doc(hidden)]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};

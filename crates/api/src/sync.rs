@@ -50,6 +50,13 @@ pub struct SyncView {
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub awaited_seeds: Vec<Address>,
+    /// Whether the node is `starting` because a seed of another cluster refuses it, and it has had no peer. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refused: bool,
+    /// That seed. Absent if there is none, or if the client's token has a scope.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused_by: Option<Address>,
     /// The node whose cluster holds this one back, because its data is older than a restore. Absent if there is none.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -116,6 +123,8 @@ impl SyncView {
             awaits_cluster: false,
             awaits_seed: false,
             awaited_seeds: Vec::new(),
+            refused: false,
+            refused_by: None,
             held_by: None,
             awaits_hub: false,
             stall: None,
@@ -131,6 +140,11 @@ impl SyncView {
     pub fn remedy(&self) -> Option<&'static str> {
         if self.held_by.is_some() || self.awaits_hub {
             None
+        } else if self.refused {
+            Some(
+                "correct `join`, or restart the node with an empty data directory, or merge the clusters with \
+                 `rumormill join URL --merge`",
+            )
         } else if self.awaits_seed {
             Some(
                 "start the seeds or correct `join`; if the cluster is new or its data is lost, run `rumormill accept-loss`",
@@ -161,6 +175,10 @@ impl fmt::Display for SyncView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(peer) = &self.held_by {
             return write!(f, "{} (held back by {peer})", self.state);
+        }
+        if self.refused {
+            let seed = self.refused_by.as_ref().map_or("a seed", Address::as_str);
+            return write!(f, "refused ({seed} belongs to another cluster, and both have data)");
         }
         if self.awaits_hub {
             return write!(f, "{} (this leaf has not received its keys from a hub yet)", self.state);

@@ -97,7 +97,7 @@ async fn perform(node: &NodeHandle, method: &str, segments: &[&str], query: &str
 }
 
 async fn leave(node: &NodeHandle) -> Result<(), Failure> {
-    node.request(Leave { limit: LEAVE_TIMEOUT, is_forced: true }).await?;
+    node.request(Leave { limit: LEAVE_TIMEOUT, is_forced: true, is_permanent: true }).await?;
     until(|| node.call_agent(|agent, _| agent.engine().is_stopped().then_some(())).transpose()).await?;
     node.cluster.lock().stop(node.index);
     Ok(())

@@ -126,7 +126,8 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
-        self.begin_leave(limit, true).await?;
+        self.begin_leave(Leave { limit: to_engine_duration(limit), is_forced: true, is_permanent: false })
+            .await?;
         match self.exited().await {
             ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
             _ => Ok(()),
@@ -196,7 +197,7 @@ impl NodeHandle {
         self.disk()?.flush().await
     }
 
-    /// Leaves, and returns the final status even if the program shuts the node down as soon as it has left. Unless the leave
+    /// Leaves permanently, and returns the final status even if the program shuts the node down as soon as it has left. Unless the leave
     /// is forced, the node stays if it would lose keys.
     pub(crate) async fn leave_and_report(&self, is_forced: bool) -> Result<LeaveOutcome, Stopped> {
         let (sender, receiver) = oneshot::channel();
@@ -207,16 +208,17 @@ impl NodeHandle {
             let _ = sender.send(status);
         });
         self.call_driver(|driver| driver.calls_after_leave.push(report)).await?;
-        self.begin_leave(LEAVE_MAX, is_forced).await?;
+        self.begin_leave(Leave { limit: to_engine_duration(LEAVE_MAX), is_forced, is_permanent: true })
+            .await?;
         tokio::select! {
             status = receiver => Ok(LeaveOutcome::Left(Box::new(status.map_err(|_| Stopped)?))),
             Ok(unreplicated_keys) = self.wait_until_staying() => Ok(LeaveOutcome::Stayed { unreplicated_keys }),
         }
     }
 
-    async fn begin_leave(&self, limit: Duration, is_forced: bool) -> Result<(), Stopped> {
+    async fn begin_leave(&self, leave: Leave) -> Result<(), Stopped> {
         self.0.rate_limits.publish_all(&self.0.caller).await;
-        self.request(Leave { limit: to_engine_duration(limit), is_forced }).await
+        self.request(leave).await
     }
 
     /// Waits until a leaving node is an active member again, and returns the number of keys that it could not hand off.

@@ -72,12 +72,19 @@ impl NodeHandle {
     async fn entry_after_first_sync(&self, key: &str) -> Result<Option<Entry>, Stopped> {
         // The sync can end between the read and its response.
         let had_data = self.has_data();
-        let entry = self.entry_view(key).await?;
+        let entry =
+            if had_data { self.entry_view(key).await? } else { self.entry_unless_refused(key).await? };
         if entry.is_some() || had_data || Key::new(key).is_err() {
             return Ok(entry);
         }
         self.wait_for_data().await?;
         self.entry_view(key).await
+    }
+
+    /// Returns the entry that a node may serve before its first sync. The data of a refused node may be that of another cluster.
+    pub(crate) async fn entry_unless_refused(&self, key: &str) -> Result<Option<Entry>, Stopped> {
+        let is_refused = self.call_driver(|driver| driver.engine().refusing_seed().is_some()).await?;
+        if is_refused { Ok(None) } else { self.entry_view(key).await }
     }
 
     /// Returns the entry for a key in the form that the HTTP API sends.

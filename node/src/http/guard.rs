@@ -109,7 +109,9 @@ async fn must_wait(
         _ if may_be_revoked => true,
         (SyncRequirement::Revocations, _) => false,
         _ if accepts_partial_data(request) => false,
-        (SyncRequirement::Key, AffectedKeys::Key(key)) => !matches!(node.entry_view(key).await, Ok(Some(_))),
+        (SyncRequirement::Key, AffectedKeys::Key(key)) => {
+            !matches!(node.entry_unless_refused(key).await, Ok(Some(_)))
+        }
         (SyncRequirement::Key | SyncRequirement::Ready, _) => true,
     }
 }

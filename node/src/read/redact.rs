@@ -25,6 +25,7 @@ pub(crate) fn hide_sync_details(sync: &mut SyncView) {
     sync.keys = None;
     sync.of = None;
     sync.awaited_seeds.clear();
+    sync.refused_by = None;
 }
 
 impl Redact for StatusView {

@@ -34,14 +34,14 @@ impl<S: State> Engine<S> {
         };
         let codec = link.codec;
         let record = self.membership.own().clone();
-        let fingerprint = self.guard.cluster_fingerprint().filter(|_| codec == Codec::Postcard);
+        let summary = self.guard.identity().filter(|_| codec == Codec::Postcard);
         let hello = Hello {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.handshake_name(),
             oldest: wire::VERSION_OLDEST,
             features: wire::REQUIRED_FEATURES
                 | if codec == Codec::Postcard { wire::epoch_features(self.guard.epoch_id()) } else { 0 }
-                | if fingerprint.is_some() { wire::IDENTITIES } else { 0 }
+                | if summary.is_some() { wire::IDENTITIES } else { 0 }
                 | if self.config.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
@@ -55,8 +55,8 @@ impl<S: State> Engine<S> {
             to: to.clone(),
         };
         let greeting = (0, MessageKind::Hello, 0, Cause::Greeting);
-        let frame = match fingerprint {
-            Some(fingerprint) => wire::encode_hello_with_fingerprint(&hello, fingerprint),
+        let frame = match summary {
+            Some(summary) => wire::encode_hello_with_summary(&hello, summary),
             None => wire::encode_hello(&hello, codec),
         };
         self.send_frame(id, to.as_ref(), greeting, frame);
@@ -148,6 +148,7 @@ impl<S: State> Engine<S> {
         }
         self.acks.on_link_changed(&peer, self.now);
         self.send_cluster_origin(id, &greeting, features);
+        self.send_union_report(id, &peer);
         self.start_instance_sync(id, &greeting, features);
         self.send_site_details(&peer);
         self.on_peer_activity(id, &peer, self.now);

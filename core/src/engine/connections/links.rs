@@ -76,7 +76,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials the seeds that are not in backoff: all of them while this node is alone, and otherwise those
-    /// that do not lead to another active member.
+    /// that do not lead to another active member. A node without a cluster also keeps a link to each seed that it depends on.
     ///
     /// If all nodes restart during a partition, the seeds are the only way for the two sides to reconnect.
     pub(in crate::engine) fn dial_seeds(&mut self, now: Instant) {
@@ -90,9 +90,17 @@ impl<S: State> Engine<S> {
             return;
         }
         let members = self.membership.list();
+        let lacks_cluster = self.first_sync.lacks_cluster;
+        let mut unlinked =
+            if lacks_cluster { self.seed_responders().unwrap_or_default() } else { Vec::new() };
+        unlinked.retain(|peer| self.links.preferred(peer).is_none());
         let due = self.seeds.due_for_dial(now).filter(|seed| {
+            if seed.is_self {
+                return (alone || lacks_cluster) && !self.is_own_address(&seed.address);
+            }
             let found = seed.last_responder.as_ref().is_some_and(|id| members.is_active(id));
-            alone || !(found || self.is_member_address(&seed.address))
+            let needs_link = unlinked.iter().any(|peer| self.node_at_seed(seed) == Some(peer));
+            alone || needs_link || !(found || self.is_member_address(&seed.address))
         });
         let due: Vec<_> = due.map(|seed| seed.address.clone()).collect();
         for address in due {
@@ -349,6 +357,14 @@ impl<S: State> Engine<S> {
         };
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
+            if let (Some(DialTarget::Seed(address)), CloseCode::Myself) = (&target, refusal.code)
+                && self.seeds.allows_immediate_redial(address)
+                && !self.is_own_address(address)
+            {
+                self.close(id, refusal);
+                self.dial(DialTarget::Seed(address.clone()), now);
+                return;
+            }
             self.back_off_seed(target.as_ref(), Some(refusal.code), now);
             if let (Some(DialTarget::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
                 (&target, refusal.code)

@@ -331,7 +331,7 @@ impl<S: State> Engine<S> {
         }
         peers.retain(|peer| !self.links.is_linked_or_dialling(peer));
         let mut targets: Vec<DialTarget> = peers.into_iter().map(DialTarget::Peer).collect();
-        for seed in self.seeds.due_for_dial(now) {
+        for seed in self.seeds.due_for_dial(now).filter(|seed| !seed.is_self) {
             if self.may_lead_to_new_hub(seed, now) {
                 targets.push(DialTarget::Seed(seed.address.clone()));
             }

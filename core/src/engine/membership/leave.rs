@@ -64,6 +64,8 @@ pub(in crate::engine) struct Lifecycle<D> {
     handoff_target: Option<HandoffTarget<D>>,
     /// The result of the latest handoff.
     unreplicated_key_count: u64,
+    /// Whether the node does not return after the current leave.
+    is_retiring: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,7 +109,7 @@ struct Handoff {
 
 impl<D> Lifecycle<D> {
     pub(in crate::engine) fn new() -> Self {
-        Self { phase: Phase::Running, handoff_target: None, unreplicated_key_count: 0 }
+        Self { phase: Phase::Running, handoff_target: None, unreplicated_key_count: 0, is_retiring: false }
     }
 
     /// Returns `true` if the node is neither leaving nor stopped.
@@ -158,6 +160,15 @@ impl<S: State> Engine<S> {
     /// [unreplicated keys](Self::unreplicated_keys). Calling `leave_within` meanwhile makes the leave final.
     pub fn leave_if_replicated(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
         self.start_handoff(limit, Some(self.membership.own().status), now)
+    }
+
+    /// Makes the current leave permanent: the members will not dial this node's address, at which another node may start.
+    #[doc(hidden)]
+    pub fn retire(&mut self) {
+        self.lifecycle.is_retiring = !self.lifecycle.is_running() && self.config.address.is_some();
+        if matches!(self.lifecycle.phase, Phase::Announcing { .. }) {
+            self.announce_own_status(Status::Left);
+        }
     }
 
     fn start_handoff(
@@ -415,6 +426,7 @@ impl<S: State> Engine<S> {
     fn resume_membership(&mut self, status: Status) {
         self.lifecycle.phase = Phase::Running;
         self.lifecycle.handoff_target = None;
+        self.lifecycle.is_retiring = false;
         let own = self.membership.own();
         let incarnation = own.incarnation.next();
         self.merge_and_broadcast_member(Member { status, incarnation, ..own.clone() }, None);
@@ -424,8 +436,11 @@ impl<S: State> Engine<S> {
     fn announce_own_status(&mut self, status: Status) -> Set<NodeId> {
         let mut notified = self.links.peers();
         notified.extend(self.router().nearest_neighbours());
-        let record = Member { status, accusers: Default::default(), ..self.membership.own().clone() };
+        let mut record = Member { status, accusers: Default::default(), ..self.membership.own().clone() };
         let id = record.id.clone();
+        if status == Status::Left && self.lifecycle.is_retiring {
+            record.relay = Some(id.clone());
+        }
         self.merge_member(record);
         for peer in &notified {
             self.outbox(peer).member_records.insert(id.clone(), Cause::Leave);

@@ -84,6 +84,9 @@ impl<S: State> Engine<S> {
         let id = &after.id;
         self.broadcast.on_member_changed(&self.config.id, self.membership.list(), (before, &after), self.now);
         self.saved_contacts.on_member_listed(&after);
+        if let Some(address) = after.address.as_ref().filter(|_| after.has_retired()) {
+            self.seeds.remove_unless_configured(address);
+        }
         self.start_outbound_only_checks(&after);
         let incarnation = after.incarnation;
         let status = after.status;

@@ -11,7 +11,7 @@
 //!
 //! Disjoint writers also occur within one cluster, so these cases are excluded:
 //!
-//! - The drivers of both nodes compare the identities of their clusters, and have admitted the link.
+//! - The drivers of both nodes compare the identities of their clusters. They report their unions themselves.
 //! - The peer is in the member list, was purged from it, or is a saved contact. This covers partitions and
 //!   restarts.
 //! - The node is still joining. Its origin then leaves out the writes that it has accepted since it started.
@@ -51,6 +51,8 @@ pub(in crate::engine) struct ClusterMergeDetection {
     /// this node joined an existing cluster.
     has_adopted_peer_origin: bool,
     reported_merge_ids: Vec<u32>,
+    /// The guard's latest report, until the link to its peer has been established.
+    unsent_union: Option<ClusterMergeReport>,
 }
 
 /// Moves or appends `item` to the end of `list`, evicting the first item beyond `max`. Returns `true` if it is new.
@@ -146,8 +148,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let ours = &self.cluster_merge_detection.oldest_writer_hashes;
-        let is_admitted =
-            self.guard.cluster_fingerprint().is_some() && self.links.supports(from, wire::IDENTITIES);
+        let is_admitted = self.guard.identity().is_some() && self.links.supports(from, wire::IDENTITIES);
         // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
         // with hashes that this node adopted from another peer.
         if !is_admitted
@@ -164,6 +165,26 @@ impl<S: State> Engine<S> {
         self.cluster_merge_detection.has_adopted_peer_origin |= !theirs.knows_receiver;
         for writer in &theirs.oldest_writer_hashes {
             insert_most_recent(&mut self.cluster_merge_detection.oldest_writer_hashes, *writer, ORIGIN_MAX);
+        }
+    }
+
+    /// Reports that the guard has united this node's cluster with that of `peer`.
+    pub(crate) fn report_union(&mut self, id: u32, peer: &NodeId) {
+        let report =
+            ClusterMergeReport { id, detected_by: self.config.id.clone(), foreign_peer: peer.clone() };
+        self.report_cluster_merge(&report);
+        self.cluster_merge_detection.unsent_union = self.links.preferred(peer).is_none().then_some(report);
+    }
+
+    /// Sends the report of a union to the other side, once its link is established.
+    pub(in crate::engine) fn send_union_report(&mut self, link: LinkId, peer: &NodeId) {
+        let unsent = &mut self.cluster_merge_detection.unsent_union;
+        if let Some(report) = unsent.take_if(|report| report.foreign_peer == *peer) {
+            self.send_message(
+                link,
+                peer,
+                OutgoingMessage::signal(Signal::ClusterMerge(report), Cause::Greeting),
+            );
         }
     }
 

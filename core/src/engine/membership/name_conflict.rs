@@ -149,7 +149,12 @@ impl<S: State> Engine<S> {
 
     /// Rejects any node that is waiting for this name, because the member has responded.
     pub(in crate::engine) fn reject_name_claimant(&mut self, name: &NodeId) {
-        for claimant in self.take_name_claimants(name) {
+        // A node that arrives on several links must not lose its name to itself.
+        let generation = self.membership.list().member(name).map(|member| member.generation);
+        let is_other = |claimant: &mut NameClaimant| {
+            claimant.hello.node == *name && Some(claimant.hello.generation) != generation
+        };
+        for claimant in self.admission.claimants.extract_if(.., is_other).collect::<Vec<_>>() {
             let records =
                 self.membership.list().member(name).map(|member| Record(self.to_member_update(member)));
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
@@ -157,6 +162,7 @@ impl<S: State> Engine<S> {
             let reason = alloc::format!("the name '{name}' is taken; start this node with another --name");
             self.close(claimant.link, CloseReason::new(CloseCode::NameTaken, reason));
         }
+        self.admit_name_claimant(name);
     }
 
     /// Admits any node that is waiting for this name, because the member is unreachable.

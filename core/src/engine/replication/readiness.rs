@@ -13,6 +13,9 @@ use crate::transport::seeds::Seed;
 use crate::wire::SyncFlag;
 use alloc::vec::Vec;
 
+/// Maximum number of seeds to which a node without a cluster keeps links. A name can resolve to hundreds.
+const SEED_LINKS_MAX: usize = 16;
+
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct CatchUp {
     /// When the store last had everything that a peer had.
@@ -28,7 +31,14 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` while the [seed policy](crate::EngineConfig::seed_policy) keeps the node in [`SyncState::Starting`].
     pub fn awaits_seed(&self) -> bool {
-        self.first_sync.awaits_seed(self.seed_responses())
+        self.first_sync.awaits_seed(self.seed_responses()) && self.refusing_seed().is_none()
+    }
+
+    /// Returns the seed at which another cluster refuses this node, if the node has had no peer since its start. Its data may then be
+    /// that of the wrong cluster, so it is [starting](SyncState::Starting).
+    #[doc(hidden)]
+    pub fn refusing_seed(&self) -> Option<&Address> {
+        if self.first_sync.has_had_peer { None } else { self.seeds.refusing(self.now) }
     }
 
     /// Returns `true` while an unknown set of writes is missing, which this node or the source of its data has lost.
@@ -105,7 +115,7 @@ impl<S: State> Engine<S> {
     }
 
     pub(in crate::engine) fn update_first_sync_state(&mut self) {
-        if self.first_sync.is_complete(self.has_deficit()) {
+        if self.first_sync.is_complete(self.has_deficit()) && self.refusing_seed().is_none() {
             return;
         }
         if let Some(state) = self.first_sync.update(self.sync_conditions(), self.now) {
@@ -121,6 +131,7 @@ impl<S: State> Engine<S> {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
             seeds: self.seed_responses(),
+            is_refused: self.refusing_seed().is_some(),
             may_miss_synced_peer: self.may_miss_synced_peer(),
             has_deficit: self.has_deficit(),
             awaits_service_instances: self.role().replicates_instance_lists()
@@ -151,12 +162,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the seeds besides this node from which it expects a response.
-    pub(in crate::engine) fn other_seeds(&self) -> impl Iterator<Item = &Seed> {
+    fn other_seeds(&self) -> impl Iterator<Item = &Seed> {
         self.seeds.expected().filter(|seed| !self.is_own_address(&seed.address))
     }
 
     /// Returns `true` for the advertised address, also if its name has resolved to loopback, as a machine's own name often does.
-    pub(in crate::engine) fn is_own_address(&self, address: &Address) -> bool {
+    pub(crate) fn is_own_address(&self, address: &Address) -> bool {
         let Some(own) = &self.config.address else { return false };
         address == own || address.name_on_loopback() == Some(own.as_str())
     }
@@ -169,15 +180,44 @@ impl<S: State> Engine<S> {
         self.seeds_from_startup().filter(|seed| self.is_unanswered(seed)).map(|seed| &seed.address)
     }
 
-    pub(in crate::engine) fn is_unanswered(&self, seed: &Seed) -> bool {
-        seed.last_responder.is_none() && !self.is_member_address(&seed.address)
+    fn is_unanswered(&self, seed: &Seed) -> bool {
+        self.node_at_seed(seed).is_none()
+    }
+
+    /// Returns the other node that has responded at a seed, or else the active member with that address.
+    pub(in crate::engine) fn node_at_seed<'a>(&'a self, seed: &'a Seed) -> Option<&'a NodeId> {
+        seed.last_responder.as_ref().or_else(|| self.member_at(&seed.address))
+    }
+
+    /// Returns the nodes at the configured seeds on whose own seeds this node depends, or `None` while a seed has not responded.
+    pub(crate) fn seed_responders(&self) -> Option<Vec<&NodeId>> {
+        let all: Option<Vec<&NodeId>> =
+            self.seeds_from_startup().map(|seed| self.node_at_seed(seed)).collect();
+        let mut responders = all.filter(|_| !self.seeds.has_unresolved_name)?;
+        responders.truncate(SEED_LINKS_MAX);
+        Some(responders)
+    }
+
+    /// Returns the configured seeds that have not responded. If there are any, or the node's cluster has no other member, they
+    /// include the seeds that have led only to the node itself.
+    pub(crate) fn seeds_without_other_node(&self, has_member: bool) -> Vec<Address> {
+        let mut seeds: Vec<Address> = self.unresponsive_seeds().cloned().collect();
+        if !seeds.is_empty() || !has_member {
+            let balanced = self.seeds.given().filter(|seed| seed.is_self && !seed.is_requested);
+            seeds.extend(balanced.map(|seed| seed.address.clone()).filter(|seed| !self.is_own_address(seed)));
+        }
+        seeds
     }
 
     /// Returns `true` if another active member has this address. Such a seed is not dialled.
     pub(in crate::engine) fn is_member_address(&self, address: &Address) -> bool {
+        self.member_at(address).is_some()
+    }
+
+    fn member_at(&self, address: &Address) -> Option<&NodeId> {
         let mut others =
             self.members().iter().filter(|member| member.id != self.config.id && member.status.is_active());
-        others.any(|member| member.address.as_ref() == Some(address))
+        others.find(|member| member.address.as_ref() == Some(address)).map(|member| &member.id)
     }
 
     pub(in crate::engine) fn first_sync_flag(&self) -> SyncFlag {
@@ -312,6 +352,7 @@ impl Readiness {
             Status::Leaving => "the node is leaving",
             Status::Left => "the node has left",
             Status::Down => "the node is down",
+            _ if engine.refusing_seed().is_some() => "a seed of another cluster refuses the node",
             _ if engine.first_sync.is_ready_after(uptime, engine.sync_conditions()) => return Ok(()),
             Status::Joining => "the node is joining and has not reached a peer yet",
             _ if engine.sync_status().state == SyncState::Starting => "the node is starting",

@@ -8,6 +8,7 @@ fn first_sync(has_data: bool) -> FirstSync {
 }
 
 const JOINED: SyncConditions = SyncConditions {
+    is_refused: false,
     is_joining: false,
     is_alone: false,
     seeds: SeedResponses::NoSeeds,

@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use super::state::Agent;
+use crate::error::NotReady;
 use crate::fleet::require_chunks;
 use crate::keys::capacity::ExceededLimit;
 use crate::keys::reserved::is_reserved;
@@ -12,9 +13,16 @@ use rumormill_core::{Instant, TraceEvent};
 use std::sync::Arc;
 
 impl Agent {
-    /// Fails if the node is a leaf, is leaving or has left, because a write might then not be replicated.
+    /// Fails if the node is a leaf, is refused, is leaving or has left, because a write might then not be replicated.
     pub fn require_member(&self) -> Result<(), ChangeError> {
-        if self.fleet.is_leaf() { Err(ChangeError::Leaf) } else { self.require_running() }
+        if self.fleet.is_leaf() {
+            return Err(ChangeError::Leaf);
+        }
+        self.require_running()?;
+        match self.engine.refusing_seed() {
+            Some(_) => Err(NotReady { sync: Box::new(self.sync_view(self.input_time.get())) }.into()),
+            None => Ok(()),
+        }
     }
 
     /// Fails if the node is leaving or has left.

@@ -110,7 +110,8 @@ impl Agent {
         self.input_time.set(now);
         let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
         self.engine.update_sync_record();
-        self.guard.identity.save(&mut self.engine);
+        // A failing disk must not make the shutdown of an idle node fail.
+        self.guard.identity.save(is_last && self.disk_fault.is_none(), &mut self.engine);
         UncommittedChanges { store: self.engine.save(), history, old_data_copies: self.old_data.take() }
     }
 
@@ -136,8 +137,7 @@ impl Agent {
 
     /// Makes this node the start of a new cluster, so that it refuses other clusters even while it is empty.
     pub fn found_cluster(&mut self) {
-        self.guard.identity.establish(&self.engine);
-        self.guard.identity.refresh(&mut self.engine);
+        self.guard.identity.establish(&mut self.engine);
     }
 
     /// Opens or updates the incident of a fault of this node, or closes it if there is no reason.
@@ -210,8 +210,10 @@ impl Agent {
         {
             self.outputs.push_back(Output::Revoked(token));
         }
-        if let Event::Member { id, .. } = event {
-            self.guard.identity.on_member(id, &self.engine);
+        self.guard.identity.on_event(event, &self.engine);
+        // The link may be the response of the last seed.
+        if matches!(event, Event::LinkUp { .. }) && !self.guard.identity.has_cluster() {
+            self.guard.announce_identity(&mut self.engine, now);
         }
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
         self.fleet.on_event(event, &mut self.engine, now);

@@ -14,8 +14,6 @@ use rumormill_core::{Address, Instant, Store};
 impl Agent {
     /// Joins the cluster of these seeds at an operator's request. `is_merge` permits a cluster that has other data.
     pub fn join(&mut self, seeds: Vec<Address>, is_merge: bool, now: Instant) {
-        // The new seeds must not make the existing data look like that of a node that waits for them.
-        self.guard.identity.refresh(&mut self.engine);
         self.guard.deliberate_join = Some(DeliberateJoin::new(seeds.clone(), is_merge, now));
         for seed in seeds {
             self.engine_mut(now).join_on_request(seed, now);

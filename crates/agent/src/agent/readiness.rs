@@ -66,8 +66,10 @@ impl Agent {
     pub fn sync_view(&self, now: Instant) -> SyncView {
         let mut view = SyncView::new(self.engine.sync_status(), now);
         view.held_by = self.guard.held_by().cloned();
-        // A node that is held back has reached a node.
-        view.no_seed_reached = view.held_by.is_none() && self.engine.has_reached_no_seed();
+        view.refused = self.engine.refusing_seed().is_some();
+        view.refused_by = self.engine.refusing_seed().cloned();
+        // A node that is held back or refused has reached a node.
+        view.no_seed_reached = view.held_by.is_none() && !view.refused && self.engine.has_reached_no_seed();
         view.may_lack_data =
             view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
         view.has_other_seed = self.engine.has_other_seed();

@@ -45,6 +45,8 @@ pub struct Leave {
     pub limit: Duration,
     /// Whether the node leaves even if it has keys that neither a peer nor its disk has.
     pub is_forced: bool,
+    /// Whether the node is not expected to return, so that the members stop dialling its address.
+    pub is_permanent: bool,
 }
 
 impl Request for Leave {
@@ -55,13 +57,17 @@ impl Request for Leave {
         let grace = LEAVE_GRACE * 5 / 4;
         let handoff = Duration::from_micros(self.limit.as_micros().saturating_sub(grace.as_micros()));
         let begun = call(&session, move |agent, now| {
-            if !self.is_forced && agent.has_only_volatile_copies() {
+            // An error means that a leave has already begun.
+            let _ = if !self.is_forced && agent.has_only_volatile_copies() {
                 agent.engine.leave_if_replicated(handoff, now)
             } else {
                 agent.engine.leave_within(handoff, now)
+            };
+            if self.is_permanent {
+                agent.engine.retire();
             }
         });
-        begun.await.map(drop)
+        begun.await
     }
 }
 
@@ -113,7 +119,8 @@ impl Request for AcceptDataLoss {
 fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
     let lacked_data = agent.engine.accept_data_loss(now);
     if lacked_data {
-        agent.guard.identity.give_up_on_seeds(&agent.engine);
+        agent.guard.identity.found(&agent.engine);
+        agent.guard.announce_identity(&mut agent.engine, now);
         warn!(target: LOG_TARGET, node = %agent.engine.id(), "an operator accepted the loss of the missing data");
     }
     lacked_data

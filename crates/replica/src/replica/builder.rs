@@ -129,7 +129,7 @@ impl<S: SendState> ReplicaBuilder<S> {
     /// The replica retries until it finds a member, so the seed may start later. A host name is resolved repeatedly, and all of its
     /// addresses are tried.
     ///
-    /// If the state implements [`writers`](crate::State::writers), two clusters that both have data refuse each other.
+    /// Two clusters that both have data refuse each other.
     pub fn join(mut self, url: impl Into<String>) -> Self {
         self.settings.seeds.push(url.into());
         self

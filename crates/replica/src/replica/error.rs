@@ -136,6 +136,11 @@ pub enum WriteError {
     /// The replica has left, because another member has its name.
     #[error("the cluster has another replica with this name; call `name` with a unique one")]
     NameTaken,
+    /// A seed belongs to another cluster that has data, and the replica has had no peer since its start.
+    #[error(
+        "a seed of another cluster refuses the replica; correct the seed, start the replica empty, or use `merge_with`"
+    )]
+    Refused,
     /// The replica has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),

@@ -111,6 +111,9 @@ impl<S: SendState> Replica<S> {
                     matches!(*driver.exit_reason.borrow(), Some(ExitReason::NameTaken { .. }));
                 return Err(if is_name_taken { WriteError::NameTaken } else { WriteError::Left });
             }
+            if driver.engine().refusing_seed().is_some() {
+                return Err(WriteError::Refused);
+            }
             let now = driver.now();
             let result = driver.logic.guarded.engine.write(now, |state| write(state, now));
             driver.logic.report_change(now);
@@ -218,8 +221,8 @@ impl<S: SendState> Replica<S> {
         }
     }
 
-    /// Ends the wait for seeds that do not respond or reject the replica, or for a transfer that has stalled for two minutes. The replica is then
-    /// synced with the state that it has. Returns `false` if it was not waiting.
+    /// Ends the wait for seeds that do not respond or reject the replica's key, or for a transfer that has stalled for two minutes. The replica is then
+    /// synced with the state that it has. Returns `false` if it was not waiting, or if a seed of another cluster refuses it.
     ///
     /// Use this for the first replica of a new cluster, or if all others are permanently lost.
     ///
@@ -227,6 +230,9 @@ impl<S: SendState> Replica<S> {
     /// Fails if the replica has stopped.
     pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
         self.call(|driver| {
+            if driver.engine().refusing_seed().is_some() {
+                return false;
+            }
             let was_rejected = !*driver.logic.is_synced.borrow() && driver.dial_errors.rejection().is_some();
             driver.dial_errors.ignore_rejections();
             driver.logic.guarded.accept_data_loss(driver.clock.now()) || was_rejected

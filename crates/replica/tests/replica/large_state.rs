@@ -1,9 +1,10 @@
 //! A state that needs many batches, and the handoff at a shutdown. It uses only the exports of this package.
 
+use crate::counter::{KEY, cluster_name, within_limit};
 use rumormill_replica::testing::Cluster;
 use rumormill_replica::{
     Change, Comparison, DecodeError, Duration, Instant, InvalidDelta, Merged, Part, Progress, Replica, State,
-    StateHash, SyncError, Version, WriteId, Writer, hash, key,
+    StateHash, SyncError, Version, WriteError, WriteId, Writer, hash, key,
 };
 use std::collections::BTreeSet;
 use std::time;
@@ -208,4 +209,37 @@ async fn converged_compares_the_contents() {
     };
     cluster.node(0).write(write).await.expect("it is running");
     cluster.converged().await;
+}
+
+/// `Numbers` has no `writers`.
+#[tokio::test]
+async fn state_without_writers_refuses_another_cluster() {
+    let builder = |name| {
+        let builder = Replica::builder("numbers", |_| Numbers::default()).name(name);
+        builder.cluster(cluster_name()).listen("127.0.0.1:0").keys(KEY.clone())
+    };
+    let [a, lone] = [builder("a").start().await.unwrap(), builder("b").start().await.unwrap()];
+    a.write(|numbers, _| numbers.add(&[1].into())).await.unwrap();
+    lone.write(|numbers, _| numbers.add(&[2].into())).await.unwrap();
+    let saved = lone.save().await.unwrap();
+    lone.shutdown_now().await;
+
+    let b = builder("b").restore(saved).join(a.url()).start().await.unwrap();
+    assert!(matches!(within_limit(b.synced()).await, Err(SyncError::Rejected { .. })));
+    assert_eq!(b.write(|numbers, _| numbers.add(&[3].into())).await, Err(WriteError::Refused));
+    assert_eq!(b.accept_data_loss().await, Ok(false));
+    assert_eq!((a.peek(Numbers::count).await, b.peek(Numbers::count).await), (Ok(1), Ok(1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn state_without_writers_stays_in_one_cluster_when_nodes_restart_empty_and_write() {
+    for seed in 0..10 {
+        let cluster = Cluster::builder(|_| Numbers::default()).random_seed(seed).start(3).await;
+        for number in 0..6 {
+            let node = cluster.restart(hash::part("node", &[seed, number]) as usize % 3).await;
+            node.write(move |numbers, _| numbers.add(&[number].into())).await.expect("it is running");
+            cluster.converged().await;
+        }
+        assert_eq!(cluster.node(0).read(Numbers::count).await, Ok(6), "seed {seed}");
+    }
 }

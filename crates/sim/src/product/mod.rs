@@ -22,4 +22,5 @@ mod chunks;
 mod leaves;
 mod fleet;
 mod round_trip;
+mod two_clusters;
 mod tests;

@@ -38,7 +38,7 @@ pub(in crate::http) async fn readyz(
         hide_sync_details(&mut sync);
     }
     let detail = match ready {
-        Err(_) if sync.awaits_seed || (!sync.ready && sync.state == SyncState::Syncing) => {
+        Err(_) if sync.awaits_seed || sync.refused || (!sync.ready && sync.state == SyncState::Syncing) => {
             format!("the node is {sync}")
         }
         Err(reason) => reason.to_owned(),
@@ -62,8 +62,8 @@ async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, F
     node.request(AcceptDataLoss).await?;
     let sync = node.call_agent(|agent, now| agent.sync_view(now)).await?;
     if sync.state != SyncState::Synced {
-        let detail =
-            format!("cannot accept a loss while the node is {sync}; retry once its state is `incomplete`");
+        let remedy = sync.remedy().filter(|_| sync.refused).unwrap_or("retry once its state is `incomplete`");
+        let detail = format!("cannot accept a loss while the node is {sync}; {remedy}");
         return Err(problem(StatusCode::CONFLICT, "syncing", "Sync in progress", detail));
     }
     Ok(Json(sync))

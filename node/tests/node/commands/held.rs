@@ -220,13 +220,13 @@ fn watcher_of_a_node_without_a_disk_sees_only_the_differences_of_a_discard() {
 }
 
 #[test]
-fn join_merges_an_older_cluster_with_other_names() {
+fn merge_unites_an_older_cluster_with_other_names() {
     let other = Process::start("x", "127.0.0.1:0", &[]);
     let member = Process::start("y", "127.0.0.1:0", &["--join", &other.url]);
     run(&other, "set unrelated yes");
     wait_for_value(&member, "unrelated", "yes");
     let rebuild = Rebuild::new("held-join");
-    run(&other, &format!("join {}", rebuild.rebuilt.url));
+    run(&other, &format!("join {} --merge", rebuild.rebuilt.url));
     wait_for_value(&rebuild.rebuilt, "unrelated", "yes");
     wait_for_value(&member, "orders", "100");
 
@@ -251,7 +251,7 @@ fn join_does_not_merge_an_old_node_whose_cluster_has_new_names() {
     fs::write(directory.join("all.jsonl"), run(&old, "backup")).expect("write the backup");
     let rebuilt = Process::start("new", "127.0.0.1:0", &[]);
     restore(&rebuilt, &directory.join("all.jsonl"));
-    fails(&["join", &rebuilt.url, "--url", &old.url], 1, &["held back"]);
+    fails(&["join", &rebuilt.url, "--merge", "--url", &old.url], 1, &["held back"]);
     assert_eq!(get(&rebuilt, "orders").as_deref(), Some("100"));
     assert!(text(&output(&["backup", "--url", &old.url]).stderr).contains("held back"));
 }

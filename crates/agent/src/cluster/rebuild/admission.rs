@@ -17,27 +17,27 @@ pub(super) enum Admission {
     /// The node has no old data.
     Enter,
     Merge,
-    /// An operator is joining two clusters that have nothing in common.
+    /// An operator is merging two clusters that have nothing in common.
     Join,
-    /// That join needs a sample of the peer's keys, which its next offer contains.
+    /// That merge needs a sample of the peer's keys, which its next offer contains.
     AwaitSample,
     Hold,
     Discard,
 }
 
-/// Returns the fate of `store`, whose epoch is `own`. `is_deliberate_join` is set if either end has just been told to join.
+/// Returns the fate of `store`, whose epoch is `own`. `is_merge` is set if either end has just been told to merge.
 pub(super) fn admit(
     epoch: &Epoch,
     offer: &Offer,
     store: &Store,
     own: Option<&Epoch>,
-    is_deliberate_join: bool,
+    is_merge: bool,
 ) -> Admission {
     if !epoch.finds_data_old(store, own) {
         return Admission::Enter;
     }
-    // Operators also use `join` to reconnect an old machine whose seeds have changed. It then has the cluster's keys or names.
-    if is_deliberate_join && !epoch.shares_names_with(&offer.node, store) {
+    // An old machine of the restored cluster has its keys or names, and needs a decision about held nodes.
+    if is_merge && !epoch.shares_names_with(&offer.node, store) {
         let Some(sample) = &offer.key_sample else { return Admission::AwaitSample };
         if key_hashes(store).all(|hash| !sample.contains(&hash)) {
             return Admission::Join;

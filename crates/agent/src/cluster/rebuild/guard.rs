@@ -21,7 +21,7 @@ use crate::keys::write::is_active_member;
 use crate::tokens::protect_revocations;
 use bytes::Bytes;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
-use rumormill_core::identity::{Comparison, OwnIdentity};
+use rumormill_core::identity::{Intent, OwnIdentity};
 use rumormill_core::wire::{self, CloseReason, Message};
 use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store};
 use tracing::{info, warn};
@@ -181,13 +181,17 @@ impl EpochGuard {
         if self.hold.is_none() {
             self.download = None;
         }
-        self.identity.refresh(engine);
         self.announce_identity(engine, now);
         for id in self.links.ids() {
+            if let Some(Err(refusal)) = self.links.comparison(id).map(|comparison| comparison.check_wait(now))
+            {
+                self.links.close(id, refusal, engine, now);
+                continue;
+            }
             match self.links.table[&id].stage {
                 Stage::Open => {}
                 Stage::Paused(ref pause) if now < pause.since + STALL_TIMEOUT => {
-                    self.send_offer(id, true, engine)
+                    self.send_offer(id, true, engine, now)
                 }
                 Stage::Transferring { last_frame_at } if now < last_frame_at + STALL_TIMEOUT => {}
                 _ => {
@@ -227,16 +231,25 @@ impl EpochGuard {
         {
             link.peer_epoch_id = hello.epoch_id();
             if hello.compares_identities() && !hello.is_from(engine.config()) {
-                self.identity.refresh(engine);
-                link.comparison =
-                    Some(Comparison::new(wire::decode_cluster_fingerprint(&frame), self.identity.get()));
+                self.identity.on_hello(
+                    id,
+                    link.comparison.insert(Default::default()),
+                    (&hello, &frame),
+                    engine,
+                );
             }
             if self.update_stage(id, now) {
-                self.send_offer(id, true, engine);
+                self.send_offer(id, true, engine, now);
             }
         }
-        match &mut self.links.table.get_mut(&id).expect("the link has not been closed").stage {
-            Stage::Open => self.links.engine_inputs.push_back(Input::Received { link: id, frame }),
+        let link = self.links.table.get_mut(&id).expect("the link has not been closed");
+        match &mut link.stage {
+            Stage::Open => {
+                if let Some(comparison) = &link.comparison {
+                    self.identity.on_frame(comparison, now);
+                }
+                self.links.engine_inputs.push_back(Input::Received { link: id, frame });
+            }
             Stage::Paused(pause) => {
                 if !pause.keep(frame) {
                     return Err(CloseReason::new(CloseCode::Stalled, "the peer has not compared its epoch"));
@@ -265,12 +278,12 @@ impl EpochGuard {
             return if offer.is_discarding { Ok(()) } else { Err(held_refusal()) };
         }
         let link = self.links.table.get_mut(&id).expect("the caller has found the link");
-        link.is_deliberate_join |= offer.is_deliberate_join;
+        link.is_merge |= offer.is_merge;
         link.peer_epoch_id = Some(offer.epoch.as_ref().map_or(0, |epoch| epoch.id));
-        if let Some(theirs) = &offer.introduction {
-            link.comparison.get_or_insert_default().on_introduction(theirs);
-        }
         self.identity.refresh(engine);
+        if let Some(theirs) = &offer.introduction {
+            link.comparison.get_or_insert_default().on_introduction(theirs, self.identity.get());
+        }
         match &offer.epoch {
             Some(epoch) if epoch.is_later_than(self.epoch.as_ref()) => {
                 self.update_stage(id, now);
@@ -279,10 +292,10 @@ impl EpochGuard {
             _ => {
                 // A peer in an earlier epoch may still be held back.
                 if self.accepts(id, offer, engine, now)? && !self.is_ahead_of(offer) {
-                    self.adopt_identity(offer, engine);
+                    self.adopt_identity(id, offer, engine, now);
                 }
                 if offer.requests_offer {
-                    self.send_offer(id, false, engine);
+                    self.send_offer(id, false, engine, now);
                 }
             }
         }
@@ -300,23 +313,23 @@ impl EpochGuard {
     ) -> Result<(), CloseReason> {
         let node = engine.id().clone();
         let peer = &offer.node;
-        let is_deliberate_join = self.is_deliberate_join(id, engine) && self.hold.is_none();
-        let admission = admit(&epoch, offer, engine.state(), self.epoch.as_ref(), is_deliberate_join);
+        let is_merge = self.is_merge(id, engine) && self.hold.is_none();
+        let admission = admit(&epoch, offer, engine.state(), self.epoch.as_ref(), is_merge);
         match admission {
             Admission::Enter => {
                 if self.accepts_later_epoch(id, offer, engine, now)? {
-                    self.adopt_identity(offer, engine);
+                    self.adopt_identity(id, offer, engine, now);
                     self.enter(epoch, engine, now);
                 }
             }
             Admission::Merge => {
-                self.adopt_identity(offer, engine);
+                self.adopt_identity(id, offer, engine, now);
                 warn!(target: LOG_TARGET, %node, %peer, "merging this node's old data into the rebuilt cluster, as an operator has decided");
                 self.store_before_merge = Some(engine.state().clone());
                 self.enter(epoch, engine, now);
             }
             Admission::Join => {
-                self.adopt_identity(offer, engine);
+                self.adopt_identity(id, offer, engine, now);
                 self.enter(epoch.extended_to(engine.state()), engine, now);
             }
             Admission::AwaitSample => {}
@@ -336,7 +349,9 @@ impl EpochGuard {
                 if !is_discarding {
                     return Err(held_refusal());
                 }
-                self.adopt_identity(offer, engine);
+                if let Some(theirs) = &offer.introduction {
+                    self.identity.combine(theirs, engine, now);
+                }
                 let mut download = Download::new(epoch, id, self.download.take(), engine.state());
                 self.links.transfer(id, download.request(None), engine, now);
                 self.download = Some(download);
@@ -432,7 +447,7 @@ impl EpochGuard {
             if self.links.is_transferring(id) {
                 self.links.close(id, CloseReason::new(CloseCode::Idle, "the epoch has changed"), engine, now);
             } else if let Some(peer_epoch_id) = self.links.table[&id].peer_epoch_id {
-                self.send_offer(id, peer_epoch_id != epoch_id, engine);
+                self.send_offer(id, peer_epoch_id != epoch_id, engine, now);
                 self.update_stage(id, now);
             }
         }
@@ -443,11 +458,17 @@ impl EpochGuard {
         self.links.update_stage(id, self.epoch_id(), self.identity.get(), now)
     }
 
-    pub(super) fn send_offer(&mut self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) {
+    pub(super) fn send_offer(
+        &mut self,
+        id: LinkId,
+        requests_offer: bool,
+        engine: &Engine<Store>,
+        now: Instant,
+    ) {
+        let intent = self.intent(id, engine);
         let mut offer = self.offer(id, requests_offer, engine);
         if let Some(comparison) = self.links.comparison(id) {
-            let verdict = comparison.on_send(self.identity.get());
-            offer.introduction = Some(self.identity.introduction(id, verdict, engine));
+            offer.introduction = Some(self.identity.introduce(comparison, intent, engine, now));
         }
         self.links.send(id, GuardFrame::Offer(Box::new(offer)));
     }
@@ -461,8 +482,8 @@ impl EpochGuard {
             epoch: self.epoch.clone(),
             decision: self.decision(engine.state()),
             requests_offer,
-            is_deliberate_join: self.has_dialled_for_join(id, engine),
-            key_sample: self.is_deliberate_join(id, engine).then(|| sample_keys(engine.state())),
+            is_merge: self.intent(id, engine) == Intent::Merge,
+            key_sample: self.is_merge(id, engine).then(|| sample_keys(engine.state())),
             held: None,
             is_discarding: false,
             has_hub: Some(has_hub),
@@ -482,13 +503,15 @@ impl EpochGuard {
         self.epoch.as_ref().is_some_and(|epoch| epoch.is_later_than(offer.epoch.as_ref()))
     }
 
-    /// Returns `true` if an operator has told either end of the link to join the other.
-    fn is_deliberate_join(&self, id: LinkId, engine: &Engine<Store>) -> bool {
-        self.has_dialled_for_join(id, engine)
-            || self.links.table.get(&id).is_some_and(|link| link.is_deliberate_join)
+    /// Returns `true` if an operator has told either end of the link to merge with the other.
+    fn is_merge(&self, id: LinkId, engine: &Engine<Store>) -> bool {
+        self.intent(id, engine) == Intent::Merge
+            || self.links.table.get(&id).is_some_and(|link| link.is_merge)
     }
 
-    fn has_dialled_for_join(&self, id: LinkId, engine: &Engine<Store>) -> bool {
-        self.deliberate_join.as_ref().is_some_and(|join| join.has_dialled(id, engine))
+    /// Returns the operator's reason for which this node has dialled the link.
+    pub(super) fn intent(&self, id: LinkId, engine: &Engine<Store>) -> Intent {
+        let join = self.deliberate_join.as_ref().filter(|join| join.has_dialled(id, engine));
+        join.map_or(Intent::None, |join| join.intent)
     }
 }

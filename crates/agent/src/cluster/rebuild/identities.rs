@@ -4,7 +4,7 @@ use super::guard::EpochGuard;
 use super::message::Offer;
 use crate::LOG_TARGET;
 use crate::cluster::identity::{LatestRefusal, REFUSAL_REASON, Refusal};
-use rumormill_core::identity::Relation;
+use rumormill_core::identity::{Intent, Relation};
 use rumormill_core::wire::CloseReason;
 use rumormill_core::{CloseCode, Duration, Engine, Instant, LinkId, Store};
 use tracing::warn;
@@ -28,26 +28,19 @@ impl EpochGuard {
         &mut self,
         id: LinkId,
         offer: &Offer,
-        engine: &Engine<Store>,
+        engine: &mut Engine<Store>,
         now: Instant,
     ) -> Result<bool, CloseReason> {
-        let is_merge =
-            self.deliberate_join.as_ref().is_some_and(|join| join.is_merge && join.has_dialled(id, engine));
+        let intent = self.intent(id, engine);
         let comparison = self.links.comparison(id);
         let (Some(theirs), Some(comparison)) = (&offer.introduction, comparison) else { return Ok(true) };
-        let recognises = || {
-            if is_merge {
-                warn!(target: LOG_TARGET, node = %engine.id(), peer = %offer.node, "merging with the peer's cluster, as an operator has decided");
-            }
-            is_merge || self.identity.recognises(id, &offer.node, theirs, engine)
-        };
-        match comparison.judge(self.identity.get(), theirs, recognises) {
+        match self.identity.judge((id, intent), comparison, (&offer.node, theirs), engine, now) {
             Relation::Compatible => return Ok(true),
             Relation::Undecided => return Ok(false),
             Relation::Foreign => {}
         }
         // The peer needs this node's verdict to report the refusal too.
-        self.send_offer_if_changed(id, engine);
+        self.send_offer_if_changed(id, engine, now);
         let refusal = Refusal { peer: offer.node.clone(), address: theirs.address.clone() };
         if self.refusal(now).is_none() {
             warn!(target: LOG_TARGET, node = %engine.id(), "refused a peer: {refusal}");
@@ -64,7 +57,7 @@ impl EpochGuard {
         &mut self,
         id: LinkId,
         offer: &Offer,
-        engine: &Engine<Store>,
+        engine: &mut Engine<Store>,
         now: Instant,
     ) -> Result<bool, CloseReason> {
         // A newcomer may have joined the cluster that the peer's has replaced. Only the data that is on its way can show that.
@@ -78,27 +71,39 @@ impl EpochGuard {
     }
 
     /// Combines this node's identity with that of an accepted peer.
-    pub(super) fn adopt_identity(&mut self, offer: &Offer, engine: &mut Engine<Store>) {
-        if let Some(theirs) = &offer.introduction {
-            self.identity.adopt(theirs, engine);
+    pub(super) fn adopt_identity(
+        &mut self,
+        id: LinkId,
+        offer: &Offer,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) {
+        if let (Some(theirs), Some(comparison)) = (&offer.introduction, self.links.comparison(id)) {
+            self.identity.adopt(comparison, (&offer.node, theirs), engine, now);
+            // The operator's request must not apply to a further cluster that appears at the address.
+            if let Some(join) = self.deliberate_join.as_mut().filter(|join| join.has_dialled(id, engine))
+                && theirs.identity.is_established()
+            {
+                join.intent = Intent::None;
+            }
         }
     }
 
     /// Sends a changed identity to all peers, and pauses or opens their links accordingly.
-    pub(super) fn announce_identity(&mut self, engine: &Engine<Store>, now: Instant) {
+    pub(crate) fn announce_identity(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        self.identity.refresh(engine);
         for id in self.links.ids() {
             // The offer must precede the frames that have waited.
-            self.send_offer_if_changed(id, engine);
+            self.send_offer_if_changed(id, engine, now);
             self.update_stage(id, now);
         }
     }
 
-    pub(super) fn send_offer_if_changed(&mut self, id: LinkId, engine: &Engine<Store>) {
-        let own = self.identity.get();
+    fn send_offer_if_changed(&mut self, id: LinkId, engine: &Engine<Store>, now: Instant) {
         let has_changed =
-            self.links.comparison(id).is_some_and(|comparison| comparison.has_unsent_change(own));
+            self.links.comparison(id).is_some_and(|comparison| self.identity.has_unsent_change(comparison));
         if has_changed && !self.links.is_transferring(id) {
-            self.send_offer(id, false, engine);
+            self.send_offer(id, false, engine, now);
         }
     }
 }

@@ -20,8 +20,8 @@ const REDIAL_PAUSE: Duration = Duration::from_secs(4);
 pub(super) struct GuardedLink {
     pub(super) stage: Stage,
     pub(super) has_received_hello: bool,
-    /// Whether an operator has told the peer to join through this link.
-    pub(super) is_deliberate_join: bool,
+    /// Whether an operator has told the peer to merge through this link.
+    pub(super) is_merge: bool,
     /// The ID of the peer's epoch. `None` until the peer has announced one, which an engine without an agent never does.
     pub(super) peer_epoch_id: Option<u32>,
     /// Number of the guard's frames that the driver has not reported as written.

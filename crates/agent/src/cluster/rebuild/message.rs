@@ -29,9 +29,10 @@ pub(super) struct Offer {
     pub(super) decision: Decision,
     /// Whether the sender has paused the link, and waits for the receiver's offer.
     pub(super) requests_offer: bool,
-    /// Whether an operator has just told the sender to join through this link.
-    pub(super) is_deliberate_join: bool,
-    /// A sample of the sender's keys, during such a join by either end.
+    /// Whether an operator has just told the sender to merge through this link.
+    #[serde(rename = "is_deliberate_join")]
+    pub(super) is_merge: bool,
+    /// A sample of the sender's keys, during such a merge by either end.
     pub(super) key_sample: Option<BTreeSet<u64>>,
     /// Set if the receiver's epoch holds the sender back.
     pub(super) held: Option<HeldRecord>,

@@ -162,7 +162,7 @@ impl Cluster {
     pub(crate) fn check_incidents(&mut self, node: usize) -> Result<(), String> {
         let mut open = BTreeSet::<Subject>::new();
         for incident in self.process_mut(node).agent.incidents().incidents {
-            if incident.until_us.is_none() {
+            if incident.until_us.is_none() && !(incident.state == "merged" && self.has_second_founder) {
                 open.insert((incident.node, incident.service));
             }
         }

@@ -13,7 +13,9 @@ use rumormill_core::config::SeedPolicy;
 use rumormill_core::engine::seed_names::SeedName;
 use rumormill_core::engine::{AckId, SyncState};
 use rumormill_core::store::{Limits, Saved};
-use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
+use rumormill_core::{
+    Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, NodeId, Store, Writer,
+};
 use rumormill_rollout::RolloutId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,8 +58,24 @@ pub(crate) enum Stop {
     Wipe,
 }
 
+/// The settings of a node that is not tied to one machine.
+#[derive(Debug, Clone)]
+pub(crate) struct Settings {
+    pub(crate) name: NodeId,
+    /// The advertised address, unless it is the machine's.
+    pub(crate) advertised: Option<Address>,
+    pub(crate) seeds: Vec<Address>,
+    /// A further seed, which the node resolves.
+    pub(crate) seed_name: Option<Address>,
+    pub(crate) requires_seed: bool,
+    /// The namespace in which the node's names resolve.
+    pub(crate) namespace: usize,
+}
+
 #[derive(Default)]
 pub(crate) struct Host {
+    /// Without them, the node is named after the machine.
+    pub(crate) settings: Option<Settings>,
     pub(crate) disk: Disk,
     pub(crate) service: Machine,
     pub(crate) process: Option<Process>,
@@ -142,18 +160,23 @@ impl Host {
     }
 
     pub(super) fn start(&mut self, node: usize, seeds: Vec<Address>, options: &Options, now: Instant) {
-        let own_address = self.address(node);
+        let settings = self.settings.as_ref();
+        let name = settings.map_or_else(|| node_id(node), |settings| settings.name.clone());
+        let advertised = settings.and_then(|settings| settings.advertised.clone());
+        let own_address = advertised.unwrap_or_else(|| self.address(node));
+        let requires_seed = settings.map_or(self.is_pod, |settings| settings.requires_seed);
         self.start_count += 1;
         let wall = shifted(now, self.wall_offset_us);
         let generation = Generation(wall.as_micros() / 1_000);
         let writer =
-            Writer { node: node_id(node), generation: Generation(generation.0 << 15 | self.start_count) };
+            Writer { node: name.clone(), generation: Generation(generation.0 << 15 | self.start_count) };
         let store = Store::load(&self.disk.records, writer, options.limits).expect("the store loads");
         let (recovered, savers) =
             Recovered::open(store, self.disk.files.clone(), options.history, wall).expect("the files open");
         let start_marks = recovered.start_marks.clone();
 
-        let has_other_seed = seeds.iter().any(|seed| *seed != own_address);
+        // The seeds of a node with settings may lead to that node itself.
+        let has_other_seed = settings.is_none() && seeds.iter().any(|seed| *seed != own_address);
         self.disk.has_only_waited =
             has_other_seed && (self.disk.has_only_waited || self.disk.records.is_empty());
 
@@ -167,11 +190,11 @@ impl Host {
             has_disk,
             check_clock_behind_us: self.wall_offset_us,
         };
-        let mut engine_config = EngineConfig::new("test", node_id(node));
+        let mut engine_config = EngineConfig::new("test", name);
         engine_config.address = Some(own_address);
         engine_config.generation = generation;
         engine_config.join = seeds;
-        engine_config.seed_policy = if self.is_pod { SeedPolicy::Required } else { SeedPolicy::OtherSeeds };
+        engine_config.seed_policy = if requires_seed { SeedPolicy::Required } else { SeedPolicy::OtherSeeds };
         // The network needs the kind of each frame.
         engine_config.tracing = true;
         let new_engine = if self.is_outbound_only { Engine::outbound_only } else { Engine::new };

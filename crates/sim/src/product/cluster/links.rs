@@ -13,8 +13,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 impl Cluster {
     pub(super) fn dial(&mut self, node: usize, id: LinkId, target: &Address) {
-        let to = (0..self.hosts.len() as u32)
-            .find(|other| self.hosts[*other as usize].address(*other as usize) == *target);
+        let to = self.route(node, target).map(|machine| machine as u32);
         let link = self.connections.dial(node as u32, id, to, self.now, &mut self.queue);
         self.process_mut(node).tasks.links.insert(id, (link, 0));
     }

@@ -16,6 +16,6 @@ mod sites;
 mod requests;
 
 pub(crate) use disk::{Disk, DiskFault};
-pub(super) use host::{Options, Stop};
+pub(super) use host::{Options, Settings, Stop};
 pub(crate) use restore::{RestoreRun, parse_backup};
 pub(super) use state::{Cluster, TICK};

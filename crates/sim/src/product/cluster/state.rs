@@ -18,7 +18,7 @@ use crate::scenario::{Act, Network};
 use rumormill_agent::{Agent, history};
 use rumormill_core::engine::seed_names::report_unresolved;
 use rumormill_core::store::Limits;
-use rumormill_core::{Duration, Generation, Instant, Store, Writer};
+use rumormill_core::{Address, Duration, Generation, Instant, Store, Writer};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 
@@ -55,7 +55,11 @@ pub(crate) struct Cluster {
     pub(crate) has_held_node: bool,
     /// Whether the machines form more than one cluster. Otherwise no node may ever refuse another.
     pub(crate) has_several_clusters: bool,
+    /// Whether a node other than the first has started without data and seeds, and so has founded a cluster of its own.
+    pub(crate) has_second_founder: bool,
     pub(crate) is_dns_down: bool,
+    /// The machines behind each name or virtual address, by namespace.
+    pub(crate) routes: BTreeMap<(usize, Address), Vec<usize>>,
     /// A hash of all frames and responses, with their times.
     pub(crate) trace_hash: u64,
     pub(crate) is_verbose: bool,
@@ -82,7 +86,9 @@ impl Cluster {
             observer: RolloutObserver::new(options.command_duration),
             has_held_node: false,
             has_several_clusters: false,
+            has_second_founder: false,
             is_dns_down: false,
+            routes: BTreeMap::new(),
             sites: BTreeMap::new(),
             deploy_observer: DeployObserver::default(),
             hub_count: 0,
@@ -117,16 +123,21 @@ impl Cluster {
         self.start_with_seeds(node, &seeds);
     }
 
-    /// Starts a node with these seeds, unless it is a pod.
+    /// Starts a node with these seeds, unless it is a pod or its settings have others.
     pub(crate) fn start_with_seeds(&mut self, node: usize, seeds: &[usize]) {
         self.log(node, format_args!("starts with the seeds {seeds:?}"));
         self.now = self.now + Duration::from_millis(1);
         let is_leaf = self.hosts[node].leaf.is_some();
-        let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
-        let seeds = match &discovery {
-            Some(discovery) => discovery.name.seeds().to_vec(),
+        let discovery = self.start_discovery(node);
+        let mut seeds = match &self.hosts[node].settings {
+            Some(settings) => settings.seeds.clone(),
+            None if discovery.is_some() => Vec::new(),
             None => seeds.iter().copied().map(address).collect(),
         };
+        seeds.extend(discovery.iter().flat_map(|discovery| discovery.name.seeds()).cloned());
+        let is_first_start = self.hosts.iter().all(|host| host.start_count == 0);
+        self.has_second_founder |=
+            !is_first_start && seeds.is_empty() && self.hosts[node].disk.records.is_empty();
         self.connections.boot(node as u32, self.now, &mut self.queue);
         self.hosts[node].start(node, seeds, &self.options, self.now);
         let hub_count = self.hub_count;

@@ -117,7 +117,8 @@ impl Operator {
     fn leave(&mut self, node: usize) {
         let is_forced = self.value_count.is_multiple_of(2);
         assert_eq!(
-            self.cluster.request(node, Leave { limit: Duration::from_secs(5), is_forced }),
+            self.cluster
+                .request(node, Leave { limit: Duration::from_secs(5), is_forced, is_permanent: false }),
             Some(Ok(()))
         );
         let may_stay = !is_forced && self.cluster.agent(node).engine().unreplicated_keys() > 0;

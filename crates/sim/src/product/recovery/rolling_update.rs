@@ -104,7 +104,8 @@ impl Run {
 
     fn remove_pod(&mut self, pod: usize) {
         if self.picker.chance(70) {
-            self.cluster.request(pod, Leave { limit: Duration::from_secs(5), is_forced: true });
+            self.cluster
+                .request(pod, Leave { limit: Duration::from_secs(5), is_forced: true, is_permanent: false });
             self.cluster.run(Duration::from_secs(6));
         }
         if self.cluster.is_running(pod) {

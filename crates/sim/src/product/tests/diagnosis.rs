@@ -58,7 +58,7 @@ fn check(cluster: &mut Cluster, service: &str, expected: &[&str]) {
 #[test]
 fn leave_crash_and_partition_have_no_candidate() {
     let mut cluster = shop();
-    cluster.request(1, Leave { limit: Duration::from_secs(5), is_forced: true });
+    cluster.request(1, Leave { limit: Duration::from_secs(5), is_forced: true, is_permanent: false });
     check(&mut cluster, SHOP, &[]);
     cluster.stop(2, Stop::Kill);
     check(&mut cluster, SHOP, &[]);

@@ -2,7 +2,8 @@
 
 use crate::product::cluster::{Cluster, Options, RestoreRun, Stop};
 use crate::product::support::{address, key, node_id, text};
-use rumormill_agent::request::AcceptDataLoss;
+use rumormill_agent::keys::write::{Condition, ValidatedChange};
+use rumormill_agent::request::{AcceptDataLoss, WriteKey};
 use rumormill_core::{Duration, Engine, EngineConfig};
 
 fn machines(count: usize, seed: u64) -> Cluster {
@@ -226,6 +227,94 @@ fn chain_of_seeds_that_starts_from_its_end_forms_one_cluster() {
     write(&mut cluster, 0, "a");
     run(&mut cluster, 30);
     assert_keys(&cluster, &[0, 1, 2, 3], &["a", "b", "c", "d"]);
+}
+
+#[test]
+fn chain_of_seeds_waits_for_its_first_node() {
+    let mut cluster = machines(5, 0);
+    for node in 1..5 {
+        start(&mut cluster, node, &[node - 1]);
+    }
+    run(&mut cluster, 30);
+    assert!((1..5).all(|node| !cluster.accepts_requests(node)));
+    start(&mut cluster, 0, &[]);
+    run(&mut cluster, 10);
+    assert!((0..5).all(|node| cluster.accepts_requests(node)));
+}
+
+#[test]
+fn older_cluster_in_the_place_of_a_member_is_refused() {
+    let mut cluster = machines(2, 0);
+    cluster.has_several_clusters = true;
+    start(&mut cluster, 0, &[]);
+    write(&mut cluster, 0, "b");
+    cluster.stop(0, Stop::Shutdown);
+    let other_project = std::mem::take(&mut cluster.hosts[0].disk);
+    start(&mut cluster, 0, &[]);
+    start(&mut cluster, 1, &[0]);
+    write(&mut cluster, 0, "a");
+    run(&mut cluster, 2);
+    cluster.replace_disk(0, other_project);
+    start(&mut cluster, 0, &[]);
+    run(&mut cluster, 5);
+    assert_keys(&cluster, &[0], &["b"]);
+    assert_keys(&cluster, &[1], &["a"]);
+    assert!(is_refusing(&mut cluster, 0));
+}
+
+#[test]
+fn refused_node_without_a_peer_is_not_ready_until_the_refusals_stop() {
+    let mut cluster = two_clusters(0);
+    for node in 0..4 {
+        cluster.stop(node, Stop::Shutdown);
+    }
+    start(&mut cluster, 3, &[0]);
+    run(&mut cluster, 15);
+    assert!(cluster.accepts_requests(3), "a node that has synchronised starts without a network");
+
+    start(&mut cluster, 0, &[]);
+    run(&mut cluster, 40);
+    assert!(cluster.agent(3).check_ready().is_err());
+    assert_eq!(cluster.request(3, AcceptDataLoss), Some(Ok(false)));
+    let change = ValidatedChange::Set(text("c"), None);
+    let response = cluster.request(3, WriteKey { key: "c".into(), change, condition: Condition::Always });
+    let error = response.expect("the node runs").expect_err("the node is refused").to_string();
+    assert!(
+        error.contains("ws://n0/gossip belongs to another cluster") && !error.contains("accept-loss"),
+        "{error}"
+    );
+
+    cluster.stop(0, Stop::Shutdown);
+    run(&mut cluster, 25);
+    assert!(cluster.accepts_requests(3));
+}
+
+#[test]
+fn new_node_accepts_an_unknown_caller_only_from_an_operator() {
+    let mut cluster = two_clusters(0);
+    start(&mut cluster, 4, &[5]);
+    restart(&mut cluster, 1, Stop::Shutdown, &[0, 4]);
+    run(&mut cluster, 30);
+    assert_keys(&cluster, &[4], &[]);
+    join(&mut cluster, 2, 4, false);
+    assert_keys(&cluster, &[4], &["b"]);
+    assert_separate(&cluster);
+}
+
+#[test]
+fn restored_cluster_merges_with_an_unrelated_one_only_on_request() {
+    for is_merge in [false, true] {
+        let mut cluster = two_clusters(0);
+        let backup = cluster.back_up(2);
+        cluster.stop(2, Stop::Wipe);
+        cluster.stop(3, Stop::Wipe);
+        start(&mut cluster, 4, &[]);
+        run(&mut cluster, 2);
+        cluster.restore(4, &backup, RestoreRun::default()).expect("the node is ready");
+        join(&mut cluster, 4, 0, is_merge);
+        assert_keys(&cluster, &[0, 1], if is_merge { &["a", "b"] } else { &["a"] });
+        assert_eq!(cluster.has_open_incident(4, 0, "merged"), is_merge);
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! `cargo xtask test swarm` runs many more seeds in an optimised build.
 
 use crate::product::operator::{self, Counts, Outcome};
-use crate::product::{chunks, fleet, leaves, recovery, round_trip};
+use crate::product::{chunks, fleet, leaves, recovery, round_trip, two_clusters};
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -29,6 +29,7 @@ fn one_run_of_each_swarm_keeps_the_guarantees() {
         recovery::run_undecided_seed,
         recovery::run_formation_seed,
         round_trip::run_seed,
+        two_clusters::run_seed,
     ] {
         assert!(!run_seed(0, false).counts.is_empty(), "the run did nothing");
     }
@@ -91,6 +92,28 @@ fn nodes_of_one_cluster_never_refuse_each_other() {
     run_swarm(recovery::run_formation_seed, |totals, seed_count| {
         for name in ["First", "FirstAndItself", "All", "Chain", "early write"] {
             assert!(totals[name] > seed_count / 10, "too few of {name}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "second tier"]
+fn two_clusters_stay_whole_and_apart() {
+    run_swarm(two_clusters::run_seed, |totals, seed_count| {
+        for name in [
+            "Twin",
+            "Balanced",
+            "blocked seed",
+            "new name",
+            "reported replacement",
+            "seed down",
+            "empty intruder",
+            "intruder with data",
+            "wrong seed",
+            "late meeting",
+            "leave",
+        ] {
+            assert!(totals[name] > seed_count / 50, "too few of {name}");
         }
     });
 }

@@ -136,7 +136,7 @@ pub(crate) enum ClientCommand {
                       details. It contains no stored values or secrets."
     )]
     Report(TargetNode),
-    /// Make a node leave its cluster gracefully, and exit
+    /// Make a node leave its cluster permanently, and exit
     #[command(after_help = "Examples:\n  rumormill leave --url http://10.0.0.2:7700")]
     Leave {
         /// Leave even if the node has keys that neither another member nor its disk has

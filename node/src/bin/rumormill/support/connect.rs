@@ -160,9 +160,11 @@ pub(crate) async fn wait_for_sync(
             "the node is joining".to_owned()
         } else if sync.state == SyncState::Synced {
             return Ok(status);
-        } else if force == Some(true) && (sync.ready || lacks_seed) {
+        } else if force == Some(true) && (sync.ready || sync.refused || lacks_seed) {
             warn!("the node is {sync}, so data is missing; continuing because of --force");
             return Ok(status);
+        } else if let Some(remedy) = sync.remedy().filter(|_| sync.refused) {
+            bail!("cannot {operation}: the node is {sync}; {remedy}")
         } else if sync.state == SyncState::Incomplete || lacks_seed {
             let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
             bail!(
