@@ -36,6 +36,8 @@ pub(super) struct Details {
     pub(super) seed_depth: Option<u8>,
     /// Whether the sender's cluster was founded although a seed had not responded.
     pub(super) has_given_up: bool,
+    /// The seeds on which the sender has given up, and whose cluster it still accepts.
+    pub(super) awaited_seeds: Vec<Address>,
     /// Whether the sender has known the receiver as a member, or an operator has told it to join the receiver.
     pub(super) expects_receiver: bool,
     pub(super) founding: Option<Founding>,

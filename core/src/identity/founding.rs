@@ -24,7 +24,6 @@ pub(super) struct Founding {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Founder {
     pub(super) process: Process,
-    /// The hash of its seeds. One that has given up on them counts as having none.
     pub(super) seeds: u32,
     pub(super) started_at: Instant,
 }

@@ -208,16 +208,17 @@ impl OwnIdentity {
         }
     }
 
-    /// Founds a cluster that refuses others even while it is empty.
+    /// Founds a cluster that refuses all others even while it is empty, and replaces no member.
     pub fn establish(&mut self, engine: &mut Engine<impl State>) {
         self.found(engine);
         self.record.identity.is_established = true;
+        self.record.founding = None;
+        self.record.awaited_seeds.clear();
         self.refresh(engine);
     }
 
     pub(super) fn as_founder(&self, engine: &Engine<impl State>) -> Founder {
-        let seeds = if self.record.has_given_up { NO_SEEDS } else { self.record.seeds };
-        Founder { process: own_process(engine), seeds, started_at: self.started_at }
+        Founder { process: own_process(engine), seeds: self.record.seeds, started_at: self.started_at }
     }
 
     /// Returns the values that a handshake carries. A node without a cluster shows no founders, so that it exchanges introductions.

@@ -20,6 +20,9 @@ const NEWCOMER_WAIT: Duration = Duration::from_secs(10);
 /// The number of gossip rounds, and of seconds, after which a member that has stopped is no longer listed as alive.
 const DETECTION_ROUNDS_MAX: u64 = 30;
 
+/// Maximum number of seeds that an introduction names.
+const AWAITED_SEEDS_MAX: usize = 16;
+
 impl OwnIdentity {
     /// Applies the peer's handshake. Members of one cluster normally have equal fingerprints, and need no introductions.
     pub fn on_hello(
@@ -59,8 +62,14 @@ impl OwnIdentity {
     /// Forgets a member that has retired. Its last frames can follow the change of its status.
     pub fn on_event(&mut self, event: &Event, engine: &Engine<impl State>) {
         let (Event::Member { id, .. } | Event::LinkDown { peer: Some(id), .. }) = event else { return };
-        if let Some(member) = engine.members().member(id).filter(|member| member.has_retired()) {
-            self.members.remove(&describe(id, member.address.as_ref(), member.generation));
+        let Some(retired) = engine.members().member(id).filter(|member| member.has_retired()) else { return };
+        // Its predecessors may be listed under other names.
+        for member in engine
+            .members()
+            .iter()
+            .filter(|member| member.address == retired.address && member.status.is_inactive())
+        {
+            self.members.remove(&describe(&member.id, member.address.as_ref(), member.generation));
         }
     }
 
@@ -84,10 +93,12 @@ impl OwnIdentity {
             self.members.knows_by_name(peer) || (has_no_other_seed && self.members.knows_by_seed(peer))
         });
         let may_be_new = !comparison.is_agreed(self.get()) || comparison.verdict == Some(true);
+        let given_up = self.record.awaited_seeds.iter().filter(|_| self.record.has_given_up);
         let details = Details {
             sent_at: now,
             seed_depth: self.seed_depth,
             has_given_up: self.record.has_given_up,
+            awaited_seeds: given_up.take(AWAITED_SEEDS_MAX).cloned().collect(),
             expects_receiver: is_known || intent != Intent::None,
             founding: self.record.founding.clone(),
             members: if may_be_new { self.members.to_saved() } else { Vec::new() },
@@ -137,6 +148,7 @@ impl OwnIdentity {
         let is_recognised = theirs.recognises_receiver == Some(true)
             || intent == Intent::Merge
             || self.awaits(link, theirs, engine)
+            || is_awaited(theirs, engine)
             || self.has_earlier_data_in_common(theirs, engine)
             || self.is_replacement(comparison, theirs, engine, now);
         comparison.verdict = Some(is_recognised);
@@ -265,6 +277,12 @@ impl OwnIdentity {
             self.members.inherit(KnownProcess { heard, ..*known }, now);
         }
     }
+}
+
+/// Returns `true` if the peer has given up on a seed that is an active member of this node's cluster.
+fn is_awaited(theirs: &Introduction, engine: &Engine<impl State>) -> bool {
+    let mut seeds = theirs.details.iter().flat_map(|details| &details.awaited_seeds);
+    seeds.any(|seed| Some(seed) != theirs.address.as_ref() && engine.is_member_address(seed))
 }
 
 fn describe(node: &NodeId, address: Option<&Address>, generation: Generation) -> KnownProcess {

@@ -8,7 +8,8 @@ use rumormill_core::ForgetError;
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error(
-    "this operation needs a complete store, but the node is {sync}; {}",
+    "this operation needs {}, but the node is {sync}; {}",
+    if sync.refused { "a member of the cluster" } else { "a complete store" },
     sync.remedy().unwrap_or("retry later or use another node")
 )]
 pub struct NotReady {

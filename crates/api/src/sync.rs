@@ -147,7 +147,8 @@ impl SyncView {
             )
         } else if self.awaits_seed {
             Some(
-                "start the seeds or correct `join`; if the cluster is new or its data is lost, run `rumormill accept-loss`",
+                "start the seeds or correct `join`, or pass a running member to `rumormill join`; if the cluster is new or its data is \
+                 lost, run `rumormill accept-loss`",
             )
         } else if self.state == SyncState::Incomplete {
             Some("reconnect a node that has the data; if the data is lost, run `rumormill accept-loss`")

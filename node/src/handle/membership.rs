@@ -48,8 +48,8 @@ pub enum JoinError {
     Stopped(#[from] Stopped),
     /// The other node belongs to another cluster, and both clusters have data. See [`NodeHandle::merge_with`].
     #[error(
-        "{peer} belongs to another cluster, and both clusters have data; check the address, or restart this node without its \
-         data, or merge the clusters with `rumormill join URL --merge` or `NodeHandle::merge_with`"
+        "{peer} belongs to another cluster, and both clusters have data; check the address, or restart the misplaced node without \
+         its data, or merge the clusters with `rumormill join URL --merge`"
     )]
     OtherCluster {
         /// The name of the other node.
@@ -91,7 +91,7 @@ impl NodeHandle {
     /// Like [`join`](Self::join), but also merges two clusters that both have data. If a register exists in both, the later
     /// value wins. A merge applies to all nodes of both clusters, and cannot be undone.
     ///
-    /// The permission to merge ends after 15 s, so repeat the call if it returns `None`.
+    /// If the call returns `None`, the permission to merge has ended, so repeat it.
     ///
     /// # Errors
     /// Fails as `join` does, except that it accepts another cluster.
@@ -136,7 +136,12 @@ impl NodeHandle {
                 }
             }
         };
-        timeout(JOIN_TIMEOUT, found).await.unwrap_or(Ok(None))
+        let Ok(result) = timeout(JOIN_TIMEOUT, found).await else {
+            // The operator has been told that nothing was merged.
+            self.call_agent(|agent, _| agent.end_join()).await?;
+            return Ok(None);
+        };
+        result
     }
 
     /// Fails if the join of `seeds` has led to another cluster. The node then stops dialling those that were `new_seeds`.

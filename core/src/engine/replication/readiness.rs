@@ -210,7 +210,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if another active member has this address. Such a seed is not dialled.
-    pub(in crate::engine) fn is_member_address(&self, address: &Address) -> bool {
+    pub(crate) fn is_member_address(&self, address: &Address) -> bool {
         self.member_at(address).is_some()
     }
 

@@ -20,6 +20,11 @@ impl Agent {
         }
     }
 
+    /// Withdraws the permissions of the latest [`join`](Self::join). Its seeds are still dialled.
+    pub fn end_join(&mut self) {
+        self.guard.deliberate_join = None;
+    }
+
     /// Returns the refusal that has ended the latest [`join`](Self::join), if that was a join of these seeds.
     pub fn join_refusal(&self, seeds: &[Address]) -> Option<&Refusal> {
         self.guard.deliberate_join.as_ref()?.refusal_at(seeds)

@@ -313,7 +313,7 @@ impl EpochGuard {
     ) -> Result<(), CloseReason> {
         let node = engine.id().clone();
         let peer = &offer.node;
-        let is_merge = self.is_merge(id, engine) && self.hold.is_none();
+        let is_merge = self.is_merge(id, engine);
         let admission = admit(&epoch, offer, engine.state(), self.epoch.as_ref(), is_merge);
         match admission {
             Admission::Enter => {

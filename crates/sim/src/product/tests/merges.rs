@@ -303,18 +303,32 @@ fn new_node_accepts_an_unknown_caller_only_from_an_operator() {
 
 #[test]
 fn restored_cluster_merges_with_an_unrelated_one_only_on_request() {
-    for is_merge in [false, true] {
-        let mut cluster = two_clusters(0);
-        let backup = cluster.back_up(2);
-        cluster.stop(2, Stop::Wipe);
-        cluster.stop(3, Stop::Wipe);
-        start(&mut cluster, 4, &[]);
-        run(&mut cluster, 2);
-        cluster.restore(4, &backup, RestoreRun::default()).expect("the node is ready");
-        join(&mut cluster, 4, 0, is_merge);
-        assert_keys(&cluster, &[0, 1], if is_merge { &["a", "b"] } else { &["a"] });
-        assert_eq!(cluster.has_open_incident(4, 0, "merged"), is_merge);
-    }
+    let mut cluster = two_clusters(0);
+    let backup = cluster.back_up(2);
+    cluster.stop(2, Stop::Wipe);
+    cluster.stop(3, Stop::Wipe);
+    start(&mut cluster, 4, &[]);
+    run(&mut cluster, 2);
+    cluster.restore(4, &backup, RestoreRun::default()).expect("the node is ready");
+    join(&mut cluster, 4, 0, false);
+    assert_keys(&cluster, &[0, 1], &["a"]);
+
+    join(&mut cluster, 4, 0, true);
+    run(&mut cluster, 5);
+    assert_keys(&cluster, &[0, 1, 4], &["a", "b"]);
+    assert!(cluster.has_open_incident(4, 0, "merged"));
+    assert!(cluster.agent(4).held_view().nodes.is_empty());
+}
+
+#[test]
+fn node_that_gives_up_on_other_seeds_replaces_no_member() {
+    let mut cluster = two_clusters(0);
+    restart(&mut cluster, 1, Stop::Wipe, &[5]);
+    write(&mut cluster, 1, "c");
+    cluster.await_first_start(1);
+    run(&mut cluster, 10);
+    assert_keys(&cluster, &[0], &["a"]);
+    assert!(is_refusing(&mut cluster, 0));
 }
 
 #[test]

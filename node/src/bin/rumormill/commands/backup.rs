@@ -154,7 +154,7 @@ async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<
         warn!(
             "a restore separates this node from others, so the backup lacks their data; see `rumormill held`"
         );
-    } else if status.sync.as_ref().is_some_and(|sync| sync.awaits_cluster) {
+    } else if status.sync.as_ref().is_some_and(|sync| sync.awaits_cluster && !sync.refused) {
         warn!("the node started empty and has not met its cluster, so the backup has only its own writes");
     }
     if let Some(scope) = scope_hiding_part_of_prefix(&status, args.prefix.as_str()) {

@@ -160,7 +160,10 @@ pub(crate) async fn wait_for_sync(
             "the node is joining".to_owned()
         } else if sync.state == SyncState::Synced {
             return Ok(status);
-        } else if force == Some(true) && (sync.ready || sync.refused || lacks_seed) {
+        } else if force == Some(true) && sync.refused {
+            warn!("the node is {sync}; continuing with its own data because of --force");
+            return Ok(status);
+        } else if force == Some(true) && (sync.ready || lacks_seed) {
             warn!("the node is {sync}, so data is missing; continuing because of --force");
             return Ok(status);
         } else if let Some(remedy) = sync.remedy().filter(|_| sync.refused) {
