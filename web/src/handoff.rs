@@ -49,4 +49,6 @@ pub struct Handoff {
     /// If this simulation models a real cluster, a description of that cluster and of the model's limits. The
     /// simulation then opens paused. If `None`, playback starts immediately.
     pub model_description: Option<String>,
+    /// If this is a run of an experiment, the measure and the value that it gave.
+    pub result: Option<String>,
 }

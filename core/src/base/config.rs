@@ -430,7 +430,7 @@ pub enum FirstRound {
     /// At a random time within the first interval.
     #[default]
     Random,
-    /// After exactly this delay. Intended for experiments with synchronous rounds.
+    /// After exactly this delay. Intended for experiments in which all nodes start each round together.
     After(Duration),
 }
 

@@ -75,4 +75,4 @@ pub use scenarios::trace_hash_of;
 pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};
 #[doc(hidden)]
 pub use steady::{SteadyConfig, SteadyResult};
-pub use watch::{Delivery, Watch};
+pub use watch::{Completion, Cost, Delivery, Watch};

@@ -3,6 +3,7 @@
 
 use rumormill_core::Mode;
 use rumormill_core::broadcast::tree::Tree;
+use rumormill_core::rng::Rng;
 
 /// Returns the expected number of rounds until all nodes have a rumor, if each informed node pushes it to one
 /// random node per round.
@@ -32,21 +33,48 @@ pub fn residue(k: u32) -> f64 {
 /// Returns the expected number of rounds until all nodes have a rumor, if each node makes a push-pull
 /// exchange with one random node per round.
 ///
-/// The result is log3 n + ln ln n, up to a constant (Karp, Schindelhauer, Shenker, Vöcking, "Randomized Rumor
-/// Spreading", FOCS 2000, §2).
+/// The result is log3 n + log2 ln n, up to an additive constant: the informed nodes triple in each round, and then the share of the
+/// others is squared. [`synchronous_rounds`] confirms it.
 pub fn push_pull_rounds(nodes: u32) -> f64 {
-    let n = f64::from(nodes.max(1));
-    n.ln() / 3f64.ln() + n.ln().max(1.0).ln()
+    let ln_n = f64::from(nodes.max(1)).ln();
+    ln_n / 3f64.ln() + ln_n.max(1.0).log2()
 }
 
-/// Returns the expected number of rounds for random gossip with a fanout of 1 and no loss. Returns `None` for
-/// pull mode, for which no formula is provided.
+/// Like [`push_pull_rounds`], for pull. The informed nodes only double, which gives log2 n + log2 ln n.
+pub fn pull_rounds(nodes: u32) -> f64 {
+    let ln_n = f64::from(nodes.max(1)).ln();
+    ln_n / 2f64.ln() + ln_n.max(1.0).log2()
+}
+
+/// Returns the expected number of rounds for random gossip with a fanout of 1 and no loss. Every mode has a formula.
 pub fn rounds(mode: Mode, nodes: u32) -> Option<f64> {
-    match mode {
-        Mode::Push => Some(push_rounds(nodes)),
-        Mode::PushPull => Some(push_pull_rounds(nodes)),
-        Mode::Pull => None,
+    Some(match mode {
+        Mode::Push => push_rounds(nodes),
+        Mode::Pull => pull_rounds(nodes),
+        Mode::PushPull => push_pull_rounds(nodes),
+    })
+}
+
+/// Returns the mean number of rounds over `runs` runs of the model that the formulas describe. It does not use the engine.
+///
+/// Each node contacts one other at random. The rounds are synchronous: a node passes the rumor on only in the round after its arrival.
+pub fn synchronous_rounds(mode: Mode, nodes: u32, runs: u32) -> f64 {
+    let mut rng = Rng::new(1);
+    let count = nodes as usize;
+    let mut rounds = 0_u32;
+    for _ in 0..runs {
+        let mut informed: Vec<bool> = (0..count).map(|node| node == 0).collect();
+        while informed.contains(&false) {
+            let before = informed.clone();
+            for node in 0..count {
+                let peer = (node + 1 + rng.below(u64::from(nodes) - 1) as usize) % count;
+                informed[peer] |= mode != Mode::Pull && before[node];
+                informed[node] |= mode != Mode::Push && before[peer];
+            }
+            rounds += 1;
+        }
     }
+    f64::from(rounds) / f64::from(runs)
 }
 
 /// Returns the maximum number of hops between two nodes of the k-ary broadcast tree, where k is `arity`. The
@@ -82,12 +110,23 @@ mod tests {
     #[test]
     fn formulas_match_the_published_values() {
         assert!((push_rounds(1_000) - 16.87).abs() < 0.01, "{}", push_rounds(1_000));
-        assert!((push_pull_rounds(1_000) - 8.22).abs() < 0.01, "{}", push_pull_rounds(1_000));
+        assert!((push_pull_rounds(1_000) - 9.08).abs() < 0.01, "{}", push_pull_rounds(1_000));
         assert_eq!([1, 2, 3].map(|k| (residue(k) * 1e3).round()), [203.0, 60.0, 20.0]);
         assert_eq!(tree_hops(100, 2), Some(7));
         assert_eq!(tree_messages(100, 2), 198);
         assert_eq!((push_rounds(1), push_rounds(0)), (0.0, 0.0));
         assert_eq!((tree_hops(1, 2), tree_hops(0, 2), tree_hops(9, 1)), (Some(0), Some(0), None));
+    }
+
+    #[test]
+    fn formulas_differ_from_synchronous_rounds_by_a_constant() {
+        for (mode, constant) in [(Mode::Push, 1.15), (Mode::Pull, 1.0), (Mode::PushPull, 0.1)] {
+            for nodes in [100, 1_000] {
+                let difference =
+                    synchronous_rounds(mode, nodes, 200) - rounds(mode, nodes).expect("a formula");
+                assert!((difference - constant).abs() < 0.3, "{mode} with {nodes} nodes: {difference}");
+            }
+        }
     }
 
     /// Checks the hop limit that `tree_hops` returns against a breadth-first search from every node, for a

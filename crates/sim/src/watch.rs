@@ -19,6 +19,30 @@ pub struct Delivery {
     pub by: Option<(MessageKind, Cause)>,
 }
 
+/// The traffic of a whole cluster in some period.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Cost {
+    /// Number of messages of all kinds.
+    pub messages: u64,
+    /// Number of rumors and deltas.
+    pub payload_messages: u64,
+    /// Size of all messages.
+    pub bytes: u64,
+}
+
+/// The first moment at which all running nodes had a write. A node that loses the write later does not change it.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Completion {
+    /// Simulated time of that moment.
+    pub at: Instant,
+    /// Maximum number of hops over which the write had reached a node.
+    pub hops: u32,
+    /// The cluster's traffic from the write until then.
+    pub cost: Cost,
+}
+
 /// A write and the record of its propagation.
 #[non_exhaustive]
 #[derive(Debug, Clone)]
@@ -46,6 +70,9 @@ pub struct Watch {
     has_write_by_node: Vec<bool>,
     informed_node_count: u32,
     hops_max: u32,
+    /// The cluster's traffic before the write.
+    sent_before: Cost,
+    completion: Option<Completion>,
 }
 
 #[derive(Debug, Clone)]
@@ -62,6 +89,7 @@ impl Watch {
         engine: &Engine<Store>,
         now: Instant,
         nodes: u32,
+        sent_before: Cost,
     ) -> Self {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
@@ -85,6 +113,8 @@ impl Watch {
             has_write_by_node: has_write,
             informed_node_count: 1,
             hops_max: 0,
+            sent_before,
+            completion: None,
         }
     }
 
@@ -127,6 +157,26 @@ impl Watch {
     /// Returns the maximum number of hops over which the write reached a node.
     pub fn hops_max(&self) -> u32 {
         self.hops_max
+    }
+
+    /// Returns the first moment at which all running nodes had the write, if there has been one.
+    pub fn completion(&self) -> Option<Completion> {
+        self.completion
+    }
+
+    /// Returns the part of the run's traffic `sent` that has followed the write.
+    pub(crate) fn cost(&self, sent: Cost) -> Cost {
+        Cost {
+            messages: sent.messages - self.sent_before.messages,
+            payload_messages: sent.payload_messages - self.sent_before.payload_messages,
+            bytes: sent.bytes - self.sent_before.bytes,
+        }
+    }
+
+    pub(crate) fn complete_if_everywhere(&mut self, running_count: u32, sent: Cost, now: Instant) {
+        if self.completion.is_none() && self.informed_node_count == running_count.max(1) {
+            self.completion = Some(Completion { at: now, hops: self.hops_max, cost: self.cost(sent) });
+        }
     }
 
     /// Returns the result of [`Watch::delivery`] for each node, in index order.

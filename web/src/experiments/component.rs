@@ -202,8 +202,10 @@ impl Experiments {
 
     fn typical_run(&self, point: usize) -> Option<Handoff> {
         let study = self.study.as_ref().ok()?;
-        let summary = study.measure.summarise(&self.workers.queue().spreads(point))?;
-        study.handoff(point, summary.typical_seed)
+        let runs = self.workers.queue().spreads(point);
+        let seed = study.measure.summarise(&runs)?.typical_seed;
+        let result = runs.iter().find(|run| run.seed == seed).map(|run| study.result_of_run(point, run));
+        Some(Handoff { result, ..study.handoff(point, seed)? })
     }
 
     fn notices(&self, ctx: &Context<Self>) -> Html {

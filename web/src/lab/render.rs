@@ -55,6 +55,9 @@ fn banner(sim: &Simulation, on: &Callback<Action>) -> Html {
             if !sim.viewer.is_held && let Some(note) = &sim.link_note {
                 { link_note(note, sim.viewer.playback.seeking_link, on) }
             }
+            if let Some(result) = sim.origin.result.as_ref().filter(|_| !sim.settings.changed) {
+                <p class="lab-model" data-testid="lab-result">{ result }</p>
+            }
             if let Some(description) = &sim.origin.model_description {
                 <p class="lab-model" data-testid="lab-model">
                     <b>{ "This is a model, not a prediction. " }</b>{ description }

@@ -164,10 +164,12 @@ pub struct Spread {
     /// The number of running nodes that have the latest write.
     pub informed: u32,
     pub up: u32,
-    /// The time at which the last running node received the latest write; `None` until all have it.
+    /// The time at which all running nodes first had the latest write; `None` while one lacks it.
     pub complete_us: Option<u64>,
     /// The maximum number of hops that the latest write took to reach a running node.
     pub hops: u32,
+    /// The traffic that has followed the latest write. A recording does not state it.
+    pub sent: Option<Sent>,
     /// Whether all running nodes have the same state.
     pub converged: bool,
     /// Whether any message that carries writes is in flight or waiting to be sent.
@@ -336,7 +338,7 @@ pub struct Totals {
 }
 
 /// The cluster's total traffic since a write was made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sent {
     /// Whether the write has reached all running nodes. If so, the counts end at that time instead of now.
     pub is_complete: bool,

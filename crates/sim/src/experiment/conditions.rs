@@ -2,7 +2,7 @@
 //!
 //! - All members know each other. The cluster first runs until its links are established and its rounds have started.
 //! - A random node makes the warm-up writes and the measured write.
-//! - `random` runs in synchronous rounds without jitter, as the theory assumes. The write happens one microsecond before a round,
+//! - With `random`, all nodes start each round at the same time. The write happens one microsecond before a round,
 //!   which counts as round 1. The other strategies run as in production, and the write happens at a random time.
 
 use super::spread::{Spread, Write, follow};
@@ -148,7 +148,7 @@ impl Conditions {
     }
 
     fn cluster(&self, seed: u64) -> Scenario {
-        let is_synchronous = self.strategy == Strategy::Random;
+        let is_in_step = self.strategy == Strategy::Random;
         let defaults = Tuning::default();
         let tuning = Tuning {
             strategy: self.strategy,
@@ -157,7 +157,7 @@ impl Conditions {
             arity: self.arity,
             interval_us: self.interval_us,
             limiter: self.limiter,
-            jitter_percent: if is_synchronous { 0 } else { defaults.jitter_percent },
+            jitter_percent: if is_in_step { 0 } else { defaults.jitter_percent },
             // Scale the probe timeout with the gossip interval, but never below its default.
             probe_us: defaults.probe_us.max(self.interval_us),
             link_idle_us: defaults.link_idle_us.max(self.interval_us * 10),
@@ -169,11 +169,7 @@ impl Conditions {
             nodes: self.nodes,
             tuning,
             interest: self.interest,
-            first_round: if is_synchronous {
-                FirstRound::After(self.interval_us)
-            } else {
-                FirstRound::Random
-            },
+            first_round: if is_in_step { FirstRound::After(self.interval_us) } else { FirstRound::Random },
             network: Network {
                 latency: self.variation.around(self.latency_us),
                 loss_ppm: self.effective_loss_ppm(),

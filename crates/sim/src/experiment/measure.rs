@@ -135,6 +135,15 @@ impl Measure {
         }
     }
 
+    /// Says what has happened to a run that has no [value](Self::of), as in "2 runs never reached all nodes".
+    pub fn failure(self) -> &'static str {
+        match self {
+            Self::Time | Self::Rounds => "never reached all nodes",
+            Self::Detection => "never detected all failures",
+            _ => "never finished",
+        }
+    }
+
     /// Summarises the runs of a point, which must be in the order of their seeds. Returns `None` if there are none.
     pub fn summarise(self, runs: &[&Spread]) -> Option<Summary> {
         let first_seed = runs.first()?.seed;

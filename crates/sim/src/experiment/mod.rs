@@ -51,6 +51,9 @@ pub enum ExperimentError {
     /// A list contains a number such as `1,000`.
     #[error("commas separate the values of {}; write a number such as 1000 without one", .0.name())]
     GroupedDigits(Setting),
+    /// A list contains something like `0,5%`, which could be one value or two.
+    #[error("commas separate the values of {}; write a fraction with a point, such as 0.5, and give each value its unit", .0.name())]
+    DecimalComma(Setting),
     /// A third setting has several values.
     #[error("at most two settings can have several values; give {} a single one", .0.name())]
     ThirdAxis(Setting),
@@ -68,6 +71,9 @@ impl Default for Experiment {
 impl Experiment {
     /// Gives a setting the values in `list`, which commas separate. With several values, the setting becomes the next axis.
     pub fn set(&mut self, setting: Setting, list: &str) -> Result<(), ExperimentError> {
+        if has_decimal_comma(setting, list) {
+            return Err(ExperimentError::DecimalComma(setting));
+        }
         let mut values = Vec::new();
         for text in list.split(',').map(str::trim) {
             let digits = text.bytes().take_while(u8::is_ascii_digit).count();
@@ -144,4 +150,24 @@ impl Experiment {
         let options = self.parameters().into_iter().map(|(name, value)| format!(" --{name} {value}"));
         format!("rumormill sim spread{} --measure {}", options.collect::<String>(), measure.name())
     }
+}
+
+/// Returns `true` if two neighbours in `list` could be one number with a decimal comma.
+///
+/// Bare times, as in `1,10,100`, are a list unless another comma is followed by a space. So is `0,10%,20%`, in which only the zero lacks its unit.
+fn has_decimal_comma(setting: Setting, list: &str) -> bool {
+    let is_share = matches!(setting, Setting::Loss | Setting::Failed);
+    if !is_share && !matches!(setting, Setting::Latency | Setting::Interval) {
+        return false;
+    }
+    let is_integer = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let items: Vec<&str> = list.split(',').collect();
+    let is_spaced = items.iter().skip(1).any(|item| item.starts_with(' '));
+    if items.len() > 2 && items[0] == "0" && !is_spaced && items[1..].iter().all(|item| item.ends_with('%')) {
+        return false;
+    }
+    items.array_windows().any(|[whole, rest]| {
+        let digits = rest.trim_end_matches(['%', 'm', 's', ' ']);
+        is_integer(whole.trim_start()) && is_integer(digits) && (is_share || is_spaced || digits != *rest)
+    })
 }

@@ -1,4 +1,4 @@
-//! Decides which published result applies to a point, and which properties of the model a reader must know to interpret it.
+//! Decides which formula applies to a point, and which properties of the model a reader must know to interpret it.
 
 use super::conditions::Conditions;
 use super::measure::Measure;
@@ -14,10 +14,14 @@ const TOKENS_PER_CONTACT: u64 = 6;
 /// Minimum number of nodes for Demers's equation, which describes the limit of large clusters.
 const RESIDUE_NODES_MIN: u32 = 100;
 
-/// The value that a published formula gives.
+/// A test repeats the measurement of these figures.
+const ROUNDS_CAVEAT: &str = "The formulas omit a constant, and assume that a node passes a write on only in the next round. The engine can \
+    do so sooner: with 100 nodes, its push takes 10.8 rounds, that model takes 12.4, and the formula gives 11.2.";
+
+/// The value that a formula gives.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Prediction {
-    /// The source and the formula.
+    /// The formula, or its source.
     pub label: &'static str,
     /// The value, in the unit of its measure.
     pub value: f64,
@@ -34,8 +38,11 @@ pub fn prediction(measure: Measure, conditions: &Conditions) -> Option<Predictio
         (_, Strategy::Random) if !has_separate_rounds(conditions) => return None,
         (Measure::Rounds, Strategy::Random) if interest == 0 => match (mode, fanout) {
             (Mode::Push, 1) => ("Pittel: log₂ n + ln n", theory::push_rounds(nodes)),
-            (Mode::Push, 2..) => ("Pittel, with fanout", theory::push_rounds_with_fanout(nodes, fanout)),
-            (Mode::PushPull, 1) => ("Karp: log₃ n + ln ln n", theory::push_pull_rounds(nodes)),
+            (Mode::Push, 2..) => {
+                ("ln n / ln (f + 1) + ln n / f", theory::push_rounds_with_fanout(nodes, fanout))
+            }
+            (Mode::PushPull, 1) => ("log₃ n + log₂ ln n", theory::push_pull_rounds(nodes)),
+            (Mode::Pull, 1) => ("log₂ n + log₂ ln n", theory::pull_rounds(nodes)),
             _ => return None,
         },
         (Measure::Residue, Strategy::Random)
@@ -59,6 +66,11 @@ pub fn caveats(measures: &[Measure], points: &[Conditions]) -> Vec<&'static str>
             "Faults can speed up random gossip: a broken link or an unanswered probe starts an extra exchange, which also \
              carries the write.",
         );
+    }
+    if measures.contains(&Measure::Rounds)
+        && points.iter().any(|point| prediction(Measure::Rounds, point).is_some())
+    {
+        caveats.push(ROUNDS_CAVEAT);
     }
     if points.iter().any(|point| point.strategy == Strategy::Tree && point.has_faults()) {
         caveats.push("The tree repairs only when a link breaks, so a missed write arrives late or never.");

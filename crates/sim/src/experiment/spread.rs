@@ -45,7 +45,7 @@ pub struct Spread {
     pub informed: u32,
     /// For each of the informed nodes, the microseconds until it had the write, in ascending order.
     pub arrivals_us: Vec<u64>,
-    /// Time until the last running node received the write, or `None` if one never did.
+    /// Time until the write's [completion](Watch::completion), or `None` if all running nodes never had it.
     pub all_informed_us: Option<u64>,
     /// That time in gossip intervals, rounded up. `None` also if the strategy is not `random`.
     pub rounds: Option<u64>,
@@ -116,9 +116,9 @@ fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection,
     let mut all_informed_at = None;
     let mut check_at = sim.now();
     loop {
-        if all_informed_at.is_none() && followed(sim).informed() == sim.up().max(1) {
-            all_informed_at = Some(sim.now());
-            spread.messages_at_all_informed = Some(sim.totals().payload_messages - before.payload_messages);
+        if let Some(completion) = followed(sim).completion().filter(|_| all_informed_at.is_none()) {
+            all_informed_at = Some(completion.at);
+            spread.messages_at_all_informed = Some(completion.cost.payload_messages);
             spread.record_arrivals(sim);
         }
         if sim.now() >= check_at {
@@ -136,7 +136,7 @@ fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection,
         spread.record_arrivals(sim);
     }
     spread.traffic = Traffic::sent_so_far(sim).since(before);
-    spread.all_informed_us = all_informed_at.and(spread.arrivals_us.last().copied());
+    spread.all_informed_us = all_informed_at.map(|at| at.since(followed(sim).at).as_micros());
     if tuning.strategy == Strategy::Random {
         spread.rounds = spread.all_informed_us.map(|us| us.div_ceil(tuning.interval_us.as_micros()));
     }

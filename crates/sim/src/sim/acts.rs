@@ -214,6 +214,7 @@ impl Sim {
         self.running_count += u32::from(host.engine.is_none());
         host.engine = Some(engine);
         host.started_at = now;
+        self.record_completions();
         self.on_node_started(node);
         self.observe(|_| Some(Observation::Started { node }));
         self.record_trace_event(
@@ -290,6 +291,7 @@ impl Sim {
         for watch in &mut self.tracked_writes {
             watch.on_node_stopped(node);
         }
+        self.record_completions();
     }
 
     pub(super) fn crash(&mut self, node: u32) -> Result<(), ActError> {
@@ -345,6 +347,7 @@ impl Sim {
                 engine,
                 self.now,
                 self.scenario.nodes,
+                self.cost_so_far(),
             );
             self.tracked_writes.push_back(watch);
             self.trim_tracked_writes();
@@ -352,6 +355,7 @@ impl Sim {
             self.record_client_write(node, &key);
         }
         self.execute_engine_outputs(node);
+        self.record_completions();
         Ok(())
     }
 

@@ -354,6 +354,7 @@ impl Sim {
             if has_latest {
                 self.record_propagation_step();
             }
+            self.record_completions();
         }
     }
 

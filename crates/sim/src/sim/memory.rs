@@ -3,6 +3,7 @@
 
 use super::{InFlight, Sim, Totals};
 use crate::network::FrameInFlight;
+use crate::watch::Cost;
 use bytes::Bytes;
 use rumormill_core::Instant;
 
@@ -88,6 +89,25 @@ impl Sim {
     pub(super) fn drop_oldest_retained_frame(&mut self) {
         let frame = self.retained_frames.pop_front().and_then(|landed| landed.payload);
         self.retained_frame_bytes -= frame.map_or(0, |frame| frame.len() as u64);
+    }
+
+    /// Returns the cluster's traffic from the latest write until its [completion](crate::Watch::completion), or else until now.
+    pub fn cost_of_latest(&self) -> Option<Cost> {
+        let watch = self.latest()?;
+        Some(watch.completion().map_or_else(|| watch.cost(self.cost_so_far()), |completion| completion.cost))
+    }
+
+    pub(super) fn cost_so_far(&self) -> Cost {
+        let Totals { messages, payload_messages, bytes, .. } = self.totals;
+        Cost { messages, payload_messages, bytes }
+    }
+
+    /// Records the tracked writes that all running nodes have for the first time.
+    pub(super) fn record_completions(&mut self) {
+        let sent = self.cost_so_far();
+        for watch in &mut self.tracked_writes {
+            watch.complete_if_everywhere(self.running_count, sent, self.now);
+        }
     }
 
     /// Records that another node has received the latest write.

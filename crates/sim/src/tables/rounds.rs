@@ -2,6 +2,7 @@
 
 use super::{Row, Table, format_or_never};
 use crate::experiment::{Conditions, Measure, Spread, prediction};
+use crate::theory;
 use rumormill_core::{Mode, Strategy};
 
 /// The cluster sizes to measure, each with the number of simulations to run at that size.
@@ -14,14 +15,12 @@ pub(super) fn gossip_rounds_table() -> Table {
     Table {
         name: "rounds",
         title: "Rounds of random gossip by cluster size",
-        about: "The `random` strategy runs with a fanout of 1, synchronous rounds, a latency of 10 ms \
-                and no loss. A random node makes one write just before a round. The table shows the \
-                mean and maximum number of rounds until all nodes have the write, over consecutive \
-                seeds starting at 1.\n\n\
-                **Comparison (theory).** Push needs log2 n + ln n + O(1) rounds (Pittel 1987), and \
-                push-pull needs log3 n + O(ln ln n) (Karp, Schindelhauer, Shenker and Vöcking, FOCS \
-                2000). The last column evaluates these formulas without their constants. No formula is \
-                given for pull.",
+        about: "The `random` strategy runs with a fanout of 1, a latency of 10 ms and no loss. All nodes start each round together, \
+                and a random one makes one write just before a round. The table shows the mean and maximum number of rounds until \
+                all nodes have the write, over consecutive seeds starting at 1.\n\n\
+                **Comparison (theory).** The engine can pass a write on within a round. The synchronous model, an independent \
+                program with 1,000 runs, cannot. The last column has the [formulas](../explore/experiments.md#what-the-model-assumes) \
+                for that model, which omit a constant.",
         columns: &[
             "mode",
             "nodes",
@@ -29,6 +28,7 @@ pub(super) fn gossip_rounds_table() -> Table {
             "nodes reached",
             "mean rounds",
             "max rounds",
+            "synchronous model",
             "rounds in theory",
         ],
         rows: rows.collect(),
@@ -47,6 +47,7 @@ fn gossip_rounds_row(mode: Mode, nodes: u32, runs: u32) -> Row {
             format!("{:.0} %", f64::from(informed) * 100.0 / f64::from(nodes)),
             format_mean(Measure::Rounds, &spreads, 1),
             format_or_never(spreads.iter().filter_map(|spread| spread.rounds).max()),
+            format!("{:.1}", theory::synchronous_rounds(mode, nodes, 1_000)),
             format_theory(Measure::Rounds, &conditions, 1),
         ]
     })

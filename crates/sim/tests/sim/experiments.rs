@@ -1,10 +1,10 @@
 use crate::support::cases;
 use rumormill_core::{Cause, Duration, MessageKind, Mode, Strategy};
 use rumormill_sim::experiment::{
-    Conditions, Experiment, ExperimentError, Fault, Measure, Setting, Spread, csv_heading, csv_row,
-    json_line, prediction,
+    Conditions, Experiment, ExperimentError, Fault, Measure, Setting, Spread, caveats, csv_heading, csv_row,
+    follow, json_line, prediction,
 };
-use rumormill_sim::{Act, Scenario, ScenarioError, Sim, check, check_until_settled, theory};
+use rumormill_sim::{Act, Scenario, ScenarioError, Sim, Timed, check, check_until_settled, theory};
 
 fn runs(conditions: &Conditions, count: u64) -> Vec<Spread> {
     (1..=count).map(|seed| conditions.run(seed).expect("valid conditions")).collect()
@@ -98,7 +98,48 @@ fn push_pull_beats_push_and_pull_and_matches_theory() {
         [Mode::Push, Mode::Pull, Mode::PushPull].map(|mode| mean(Measure::Rounds, &random(100, mode), 10));
     assert!(both < push, "push {push}, pull {pull}, push-pull {both}");
     assert!(both < pull, "push {push}, pull {pull}, push-pull {both}");
-    assert!((both - theory::push_pull_rounds(100)).abs() < 2.0, "{both}");
+    assert!((both - theory::push_pull_rounds(100)).abs() < 0.5, "{both}");
+    assert!((pull - theory::pull_rounds(100)).abs() < 1.0, "{pull}");
+}
+
+#[test]
+#[ignore = "second tier"]
+fn caveat_has_the_measured_difference_from_synchronous_rounds() {
+    let push = random(100, Mode::Push);
+    let (engine, model) =
+        (mean(Measure::Rounds, &push, 60), theory::synchronous_rounds(Mode::Push, 100, 1_000));
+    let figures = format!(
+        "takes {engine:.1} rounds, that model takes {model:.1}, and the formula gives {:.1}",
+        theory::push_rounds(100)
+    );
+    assert!(caveats(&[Measure::Rounds], &[push])[0].contains(&figures), "{figures}");
+}
+
+#[test]
+fn list_with_a_decimal_comma_is_refused() {
+    for (setting, list) in [
+        (Setting::Loss, "0,5%, 1,5%"),
+        (Setting::Loss, "0,5%,1,5%"),
+        (Setting::Loss, "0,1"),
+        (Setting::Failed, "0,5 %"),
+        (Setting::Latency, "1,5ms"),
+        (Setting::Latency, "1,5, 2,5"),
+        (Setting::Interval, "1s, 1,5s"),
+    ] {
+        assert_eq!(experiment(&[(setting, list)]), Err(ExperimentError::DecimalComma(setting)), "{list}");
+    }
+    for (setting, list) in [
+        (Setting::Loss, "0,10%,20%"),
+        (Setting::Loss, "0,0.1"),
+        (Setting::Loss, "0, 5%"),
+        (Setting::Latency, "1,10,100"),
+        (Setting::Nodes, "3,5"),
+    ] {
+        assert_eq!(
+            experiment(&[(setting, list)]).expect(list).axes()[0].values.len(),
+            list.split(',').count()
+        );
+    }
 }
 
 #[test]
@@ -289,7 +330,6 @@ fn theory_needs_its_assumptions() {
         (Setting::Latency, "300ms"),
         (Setting::Interest, "2"),
         (Setting::Fanout, "0"),
-        (Setting::Mode, "pull"),
         (Setting::Limiter, "bucket:1:1"),
     ];
     for (setting, value) in violations {
@@ -329,4 +369,25 @@ fn invalid_experiment_names_its_cause() {
         error(&[(Setting::Nodes, "2,3"), (Setting::Arity, "2,3"), (Setting::Fanout, "2,3")])
             .contains("give fanout a single")
     );
+}
+
+#[test]
+fn all_figures_agree_on_the_time_of_a_write_after_a_restart_without_data() {
+    let (scenario, write) =
+        Conditions { nodes: 12, ..Conditions::default() }.scenario(1).expect("valid conditions");
+    let node = (write.node + 1) % 12;
+    let later = |seconds| write.at_us + Duration::from_secs(seconds);
+    let mut acts = scenario.acts.clone();
+    acts.push(Timed { at_us: later(1), act: Act::Crash { node } });
+    acts.push(Timed { at_us: later(3), act: Act::Restart { node, data: false, moved: false } });
+    let scenario = scenario.with_acts(acts).with_until(later(8));
+    let expected = follow(scenario.clone(), &write).expect("a valid scenario");
+
+    let mut sim = Sim::new(scenario).expect("a valid scenario");
+    sim.run_to_end();
+    let watch = sim.latest().expect("the run has a write");
+    let completion = watch.completion().expect("all nodes have had the write");
+    assert!(watch.delivery(node).is_some_and(|again| again.at > completion.at));
+    assert_eq!(Some(completion.at.since(watch.at).as_micros()), expected.all_informed_us);
+    assert_eq!(sim.cost_of_latest().map(|cost| cost.payload_messages), expected.messages_at_all_informed);
 }

@@ -88,6 +88,39 @@ fn sim_spread_prints_the_figures_of_its_experiment() {
     assert!(table.contains("TCP resends"), "{table}");
 }
 
+#[test]
+fn printed_command_runs_with_each_setting_as_the_axis() {
+    for setting in Setting::ALL {
+        let list = match setting {
+            Setting::Nodes | Setting::Arity => "3,4",
+            Setting::Strategy => "tree,hybrid",
+            Setting::Mode => "push,pull",
+            Setting::Fanout | Setting::Interest | Setting::WarmUp => "1,2",
+            Setting::Interval => "250ms,2s",
+            Setting::Latency => "0.5ms,10ms",
+            Setting::Loss | Setting::Failed => "0%,2.5%",
+            Setting::Fault => "none,loss:10%",
+            Setting::Variation => "fixed,long-tail",
+            Setting::Limiter => "unlimited,window:45:10s",
+        };
+        let mut experiment = Experiment::default();
+        let base = [
+            (Setting::Nodes, "4"),
+            (Setting::Strategy, "random"),
+            (Setting::Mode, "push"),
+            (Setting::Latency, "1.5ms"),
+        ];
+        for (setting, list) in base.into_iter().chain([(setting, list)]) {
+            experiment.set(setting, list).expect("valid values");
+        }
+        let points = experiment.points().expect("valid points");
+        let rows = points.iter().map(|point| csv_row(point, &point.run(1).expect("valid conditions")));
+        let command = experiment.command(Measure::Time) + " --csv";
+        let arguments: Vec<&str> = command.split(' ').skip(1).collect();
+        assert_eq!(succeeds(&arguments), csv_heading() + &rows.collect::<String>(), "{command}");
+    }
+}
+
 /// A scenario that fails by design: a counter's tombstone is garbage-collected before the partitioned node
 /// receives it.
 const FAILS: &str = "

@@ -23,10 +23,7 @@ pub fn headline(study: &Study, lines: &[Line<'_>]) -> Option<String> {
 /// Returns the sentence that counts the runs without a value, if there are any.
 pub fn unfinished_runs(study: &Study, lines: &[Line<'_>]) -> Option<String> {
     let count: u32 = lines.iter().flat_map(|line| &line.dots).map(Dot::unfinished).sum();
-    let failure = match study.measure {
-        Measure::Detection => "never detected all failures",
-        _ => "never reached all nodes",
-    };
+    let failure = study.measure.failure();
     let runs = counted(count as usize, "run", "runs");
     (count > 0).then(|| {
         format!(

@@ -7,7 +7,7 @@ use crate::handoff::Handoff;
 use crate::protocol::{Operation, Point, TimedOperation};
 use crate::setup::{ORDINARY_NODES_MAX, Setup};
 use rumormill_sim::Act;
-use rumormill_sim::experiment::{Conditions, Experiment, Measure, Setting};
+use rumormill_sim::experiment::{Conditions, Experiment, Measure, Setting, Spread};
 
 /// Maximum numbers of values on the horizontal axis and of lines. More are not legible.
 const VALUES_MAX: [usize; 2] = [20, 8];
@@ -111,6 +111,18 @@ impl Study {
         settings.map(|setting| words::value(setting, &self.points[point])).collect::<Vec<_>>().join(", ")
     }
 
+    /// States the measure and the value of one run of a point.
+    pub fn result_of_run(&self, point: usize, run: &Spread) -> String {
+        let measure = self.measure;
+        let outcome = match measure.of(run) {
+            Some(value) => {
+                format!("its {} was {}", words::subject(measure), words::round_figure(measure, value))
+            }
+            None => format!("it {}", measure.failure()),
+        };
+        format!("The experiment's run with seed {} ({}): {outcome}.", run.seed, self.point_name(point))
+    }
+
     /// Returns a run of a point for the simulator, or `None` if the simulator's form cannot represent it.
     pub fn handoff(&self, point: usize, seed: u64) -> Option<Handoff> {
         let (scenario, write) = self.points[point].scenario(seed).ok()?;
@@ -133,6 +145,7 @@ impl Study {
             script: script.collect::<Option<_>>()?,
             from_us: write.at_us.as_micros().saturating_sub(LEAD_US),
             model_description: None,
+            result: None,
         })
     }
 

@@ -77,7 +77,7 @@ fn chart_shows_the_means_of_the_csv_file() {
 fn simulator_plays_the_run_of_a_point() {
     for query in [
         "fault=none,loss:20%,crashes,partition&strategy=random,plumtree&nodes=9&warm-up=2&variation=long-tail",
-        "failed=0,20%&interval=200ms,2s&nodes=8&latency=300ms&limiter=window:45:10s",
+        "failed=0%,20%&interval=200ms,2s&nodes=8&latency=300ms&limiter=window:45:10s",
         "interest=1,3&mode=push&strategy=random&nodes=20&latency=0.5ms",
     ] {
         let study = study(query);
@@ -104,6 +104,15 @@ fn simulator_plays_the_run_of_a_point() {
 }
 
 #[test]
+fn run_of_a_point_states_its_measure_and_value() {
+    let study = study("measure=hops&nodes=4,8&strategy=tree");
+    let run = study.points[1].run(2).expect("valid conditions");
+    let expected =
+        format!("The experiment's run with seed 2 (8 nodes): its number of hops was {}.", run.hops_max);
+    assert_eq!(study.result_of_run(1, &run), expected);
+}
+
+#[test]
 fn headline_states_the_results() {
     assert_eq!(
         answer("measure=messages&nodes=9,3&runs=2"),
@@ -124,7 +133,7 @@ fn headline_states_the_results() {
 
 #[test]
 fn unfinished_runs_are_counted() {
-    let study = study("loss=0,100%&nodes=3&interval=50ms&runs=2");
+    let study = study("loss=0%,100%&nodes=3&interval=50ms&runs=2");
     let queue = finished(&study);
     let sentence = unfinished_runs(&study, &lines(&study, &queue)).expect("no message arrives");
     assert!(sentence.starts_with("2 runs never reached all nodes"), "{sentence}");

@@ -42,6 +42,7 @@ impl Simulation {
             presets::find(self.origin.preset).is_some_and(|preset| preset.setup != shared.recipe.setup);
         self.settings.setup = shared.recipe.setup;
         self.origin.model_description = shared.recipe.model_description;
+        self.origin.result = None;
         self.origin.script = shared.acts;
         self.origin.script_is_exact = true;
         self.viewer.selection.node = None;
@@ -74,6 +75,7 @@ impl Simulation {
         self.origin.script = preset.script.clone();
         self.settings.changed = false;
         self.origin.model_description = None;
+        self.origin.result = None;
         self.origin.script_is_exact = false;
         self.viewer.selection.node = None;
         self.link_note = None;
@@ -88,6 +90,7 @@ impl Simulation {
         self.origin.script = handoff.script;
         self.origin.own_name = handoff.name;
         self.origin.model_description = handoff.model_description;
+        self.origin.result = handoff.result;
         self.settings.changed = false;
         self.origin.script_is_exact = false;
         // Enable slow motion, because messages between nearby machines are too fast to see.

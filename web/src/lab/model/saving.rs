@@ -47,6 +47,7 @@ impl Simulation {
             preset: presets::find(&saved.preset).map_or("", |preset| preset.name),
             own_name: saved.own_name,
             model_description: None,
+            result: None,
             script: saved.origin_script,
             script_is_exact: saved.origin_script_is_exact,
         };
@@ -149,6 +150,7 @@ mod tests {
             script: Vec::new(),
             from_us: 0,
             model_description: Some("Copy of cluster a".into()),
+            result: None,
         })));
         for action in [Action::NewRun, Action::Open(7), Action::NewSeed(8)] {
             assert_eq!(sim.save(""), None);

@@ -74,6 +74,8 @@ pub struct Origin {
     pub own_name: String,
     /// A description of the real cluster that this simulation models, if any.
     pub model_description: Option<String>,
+    /// The measure and the value of the experiment's run from which this simulation began, if any.
+    pub result: Option<String>,
     pub script: Vec<TimedOperation>,
     /// Whether the operations in `script` must be replayed unchanged, as for a simulation from a shared URL,
     /// instead of being adapted to the cluster size.

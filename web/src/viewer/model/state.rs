@@ -239,6 +239,11 @@ impl Viewer {
     /// Returns the cluster's traffic from the time of the latest write until that write reached all nodes, or
     /// until now if it is still spreading.
     pub fn write_cost(&self) -> Option<Sent> {
+        self.latest.spread.sent.or_else(|| self.recorded_write_cost())
+    }
+
+    /// Reads the cost from the samples of a recording.
+    fn recorded_write_cost(&self) -> Option<Sent> {
         let since_us = self.latest.spread.since_us?;
         let complete_us = self.latest.spread.complete_us;
         let (before, after) = self.latest.series.around(since_us, complete_us.unwrap_or(since_us))?;

@@ -11,7 +11,7 @@ use crate::viewer::picture::theory_line::TheoryLine;
 use yew::prelude::*;
 
 const NO_FORMULA: &str = "No formula covers this write. The formulas assume constant settings, one zone, and no loss, \
-    faults or throttling. Random gossip also needs a fanout of 1. Pull, Plumtree and rumor mongering have no curve.";
+    faults or throttling. Random gossip also needs a fanout of 1. Plumtree and rumor mongering have no curve.";
 
 pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Callback<ViewAction>) -> Html {
     html! {
@@ -24,7 +24,7 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
                         trace every message." }</p>
                 } else if let Some(sent) = view.write_cost() {
                     <section aria-label="Latest write">
-                        <h3>{ if sent.is_complete { "Cost of the latest write" } else { "Since the latest write" } }</h3>
+                        <h3>{ if sent.is_complete { "Until all nodes had the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>
                         <p class="field-hint">{ "Payload messages can carry writes. The others are probes, acknowledgements and digests." }</p>
                     </section>

@@ -68,8 +68,7 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network) -> TheoryLine {
 const OF_EACH_HOP: &str = "Assumes the median latency on every hop, and established links.";
 
 /// The assumptions of a prediction that counts rounds.
-const OF_EACH_ROUND: &str =
-    "Assumes that all nodes gossip in step, and that an exchange ends within its round.";
+const OF_EACH_ROUND: &str = "Omits a constant. Assumes that all nodes gossip in step, and pass a write on only in the next round; the engine can do so sooner.";
 
 fn tree(nodes: u32, tuning: &Tuning, network: &Network) -> Option<TheoryLine> {
     let hops = theory::tree_hops(nodes, tuning.arity)?;
@@ -85,7 +84,7 @@ fn tree(nodes: u32, tuning: &Tuning, network: &Network) -> Option<TheoryLine> {
     Some(TheoryLine {
         points,
         summary: format!(
-            "Tree: {}, ≤ {} payload messages",
+            "Tree: ≤ {}, ≤ {} payload messages",
             counted(hops as usize, "hop", "hops"),
             group(theory::tree_messages(nodes, tuning.arity))
         ),
@@ -105,7 +104,7 @@ fn random(nodes: u32, tuning: &Tuning) -> Option<TheoryLine> {
     for round in 1..=STEPS_MAX {
         // A node still lacks the write after this round only if no peer pushes the write to it. If pull is
         // enabled, the peer that the node contacts must also lack the write.
-        let not_pushed = pow(1.0 - 1.0 / n, n * informed);
+        let not_pushed = if tuning.mode == Mode::Pull { 1.0 } else { pow(1.0 - 1.0 / n, n * informed) };
         let not_pulled = if tuning.mode.pulls() { 1.0 - informed } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;
         points.push(DataPoint::new(u64::from(round) * tuning.interval_us.as_micros(), informed as f32));
@@ -117,9 +116,9 @@ fn random(nodes: u32, tuning: &Tuning) -> Option<TheoryLine> {
         Mode::Push => {
             "Push: log₂ n + ln n rounds (Pittel 1987). The curve is the expected coverage after each round."
         }
-        _ => {
-            "Push-pull: log₃ n + ln ln n rounds, up to a constant (Karp et al. 2000). The curve is \
-             the expected coverage after each round."
+        Mode::Pull => "Pull: log₂ n + log₂ ln n rounds. The curve is the expected coverage after each round.",
+        Mode::PushPull => {
+            "Push-pull: log₃ n + log₂ ln n rounds. The curve is the expected coverage after each round."
         }
     };
     Some(TheoryLine {
@@ -165,7 +164,7 @@ mod tests {
             let tuning = Tuning { strategy: Strategy::Random, mode, ..Tuning::default() };
             of(500, tuning).expect("there is a formula").points.len()
         };
-        assert!(rounds(Mode::PushPull) < rounds(Mode::Push));
+        assert!(rounds(Mode::PushPull) < rounds(Mode::Pull) && rounds(Mode::Pull) < rounds(Mode::Push));
     }
 
     #[test]
@@ -180,7 +179,6 @@ mod tests {
     fn no_curve_without_formula() {
         let random = Tuning { strategy: Strategy::Random, ..Tuning::default() };
         assert_eq!(of(1, random), None);
-        assert_eq!(of(9, Tuning { mode: Mode::Pull, ..random }), None);
         assert_eq!(of(9, Tuning { fanout: 0, ..random }), None);
         assert_eq!(of(9, Tuning { strategy: Strategy::Tree, arity: 1, ..random }), None);
         let lossy = Network { loss_ppm: 1, ..Network::default() };

@@ -136,6 +136,7 @@ impl Recording {
                 .map(|receipt| self.route(write, receipt.node).count() as u32)
                 .max()
                 .unwrap_or(0),
+            sent: None,
             // A recording does not say whether the nodes' stores are equal, so the cluster counts as
             // converged if all running nodes have every recent write.
             converged: self.writes().iter().all(|write| self.informed(write) == up),

@@ -7,7 +7,7 @@ use crate::protocol::diagnostics;
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::protocol::{
     Arrival, BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
-    NodeInternals, NodeState, ReportOptions, Row, Spread, Suspect, Text, Totals,
+    NodeInternals, NodeState, ReportOptions, Row, Sent, Spread, Suspect, Text, Totals,
 };
 use crate::reserved::{is_reserved, visible_key_count};
 use crate::worker::recording::without_facts::request_of;
@@ -188,12 +188,9 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
     let informed = sim.informed();
     let up = sim.up();
     let latest = sim.latest();
-    let complete = if informed == up { latest } else { None };
-    let last_us = complete.and_then(|watch| {
-        let arrival_times = watch.iter().flatten().map(|delivery| delivery.at.as_micros());
-        arrival_times.max()
-    });
-    // Like the other figures, the hops describe only the nodes that have the write now.
+    let completion = latest.and_then(Watch::completion);
+    let complete = completion.filter(|_| informed == up);
+    // Until then, the hops describe only the nodes that have the write now, like the other figures.
     let hops = latest.into_iter().flat_map(|watch| watch.iter().flatten()).map(|delivery| delivery.hops);
     let mut engines = sim.iter().filter_map(|view| view.engine);
     Spread {
@@ -201,8 +198,14 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         origin: latest.map_or(0, |watch| watch.node),
         informed,
         up,
-        complete_us: last_us,
-        hops: hops.max().unwrap_or(0),
+        complete_us: complete.map(|completion| completion.at.as_micros()),
+        hops: complete.map(|completion| completion.hops).or_else(|| hops.max()).unwrap_or(0),
+        sent: sim.cost_of_latest().map(|cost| Sent {
+            is_complete: completion.is_some(),
+            messages: cost.messages,
+            payload: cost.payload_messages,
+            bytes: cost.bytes,
+        }),
         converged: sim.is_converged(),
         pending: sim.has_pending_data(),
         has_anti_entropy: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),

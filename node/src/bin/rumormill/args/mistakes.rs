@@ -1,6 +1,7 @@
 //! Usage errors that clap cannot explain or detect by itself.
 
 use super::duration;
+use super::parse::trim_and_unquote;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Error};
@@ -234,7 +235,10 @@ pub(crate) fn require_units(command: &Command, matches: &ArgMatches, words: &[St
         // A later occurrence belongs to the command of --exec.
         let spelling = names.find(|name| *name == alias || *name == long);
         let value = matches.get_raw(id).into_iter().flatten().next().unwrap_or_default().to_string_lossy();
-        let has_bare_number = value.split("..").any(|part| duration::with_unit_ms(part).is_err());
+        let has_bare_number = value
+            .split("..")
+            .flat_map(|part| part.split(','))
+            .any(|part| trim_and_unquote(part).parse::<f64>().is_ok());
         if spelling == Some(long) && has_bare_number {
             let message = format!("invalid value '{value}' for '--{long}': {}\n", duration::SYNTAX);
             return Err(Error::raw(ErrorKind::ValueValidation, message));

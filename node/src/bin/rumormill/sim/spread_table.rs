@@ -157,7 +157,7 @@ impl PointTable {
             runs => format!("\nEach figure is the mean of {runs} runs.\n"),
         };
         if self.has_unfinished_runs {
-            text += "Some runs never reached all nodes, or never detected a failure. Brackets count the runs that have a value.\n";
+            text += "Some runs never finished, or never detected a failure. Brackets count the runs that have a value.\n";
         }
         text + &format_caveats(&self.measures, points)
     }

@@ -90,7 +90,7 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         counted(entries, "entry", "entries"),
     );
     let name = "Copy of a live cluster".to_owned();
-    Some(Handoff { name, setup, script: operations, from_us: 0, model_description: Some(text) })
+    Some(Handoff { name, setup, script: operations, from_us: 0, model_description: Some(text), result: None })
 }
 
 /// Maps the cluster's members to simulated nodes.
