@@ -63,7 +63,7 @@ pub(super) struct KnownMembers {
 
 impl KnownMembers {
     pub(super) fn load(mut saved: Vec<KnownProcess>, now: Instant) -> Self {
-        // The clock has been set back, so these times say nothing.
+        // The clock has been set back, so these times are meaningless.
         for known in saved.iter_mut().filter(|known| known.heard.0 > now) {
             known.heard = Default::default();
         }
@@ -109,7 +109,7 @@ impl KnownMembers {
         self.has_unsaved_change = true;
     }
 
-    /// Forgets a member that has left for good.
+    /// Forgets a member that has left permanently.
     pub(super) fn remove(&mut self, member: &KnownProcess) {
         self.processes.retain(|_, known| !known.is_same_member(member));
         self.has_unsaved_change = true;

@@ -54,7 +54,7 @@ impl OwnIdentity {
         let is_member =
             self.has_cluster() && comparison.peer_depth.is_none() && comparison.is_agreed(self.get());
         self.has_member |= is_member;
-        if let Some(peer) = comparison.peer.as_ref().filter(|_| is_member) {
+        if is_member && let Some(peer) = &comparison.peer {
             self.members.on_frame(peer, now);
         }
     }
@@ -208,7 +208,9 @@ impl OwnIdentity {
         if is_union && !self.has_earlier_data_in_common(theirs, engine) {
             engine.report_union(own.fingerprint() ^ other.fingerprint(), peer);
         }
-        if let Some(depth) = comparison.peer_depth.filter(|_| !self.has_cluster()) {
+        if !self.has_cluster()
+            && let Some(depth) = comparison.peer_depth
+        {
             let greatest = self.peer_depths.entry(peer.clone()).or_default();
             *greatest = depth.max(*greatest);
         }
@@ -218,7 +220,8 @@ impl OwnIdentity {
 
     /// Like [`adopt`](Self::adopt), for a node that discards its own data.
     pub fn combine(&mut self, theirs: &Introduction, engine: &mut Engine<impl State>, now: Instant) {
-        let (own_phase, their_phase) = (self.phase(), theirs.phase(self.phase()));
+        let own_phase = self.phase();
+        let their_phase = theirs.phase(own_phase);
         let founder = self.as_founder(engine);
         let their_founding = theirs.founding(now);
         let record = &mut self.record;
@@ -252,7 +255,10 @@ impl OwnIdentity {
             }
         }
         self.record.has_cluster |= their_phase > Phase::NoCluster;
-        if let Some(details) = theirs.details.as_ref().filter(|_| self.started_new && self.has_cluster()) {
+        if self.started_new
+            && self.has_cluster()
+            && let Some(details) = &theirs.details
+        {
             self.inherit_members(details, &founder, engine, now);
         }
         self.refresh(engine);

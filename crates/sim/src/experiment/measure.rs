@@ -135,7 +135,7 @@ impl Measure {
         }
     }
 
-    /// Says what has happened to a run that has no [value](Self::of), as in "2 runs never reached all nodes".
+    /// Returns the reason why a run has no [value](Self::of), as in "2 runs never reached all nodes".
     pub fn failure(self) -> &'static str {
         match self {
             Self::Time | Self::Rounds => "never reached all nodes",

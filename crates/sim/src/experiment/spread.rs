@@ -116,7 +116,9 @@ fn run_until_finished(sim: &mut Sim, before: Traffic, detection: &mut Detection,
     let mut all_informed_at = None;
     let mut check_at = sim.now();
     loop {
-        if let Some(completion) = followed(sim).completion().filter(|_| all_informed_at.is_none()) {
+        if all_informed_at.is_none()
+            && let Some(completion) = followed(sim).completion()
+        {
             all_informed_at = Some(completion.at);
             spread.messages_at_all_informed = Some(completion.cost.payload_messages);
             spread.record_arrivals(sim);

@@ -164,7 +164,8 @@ mod tests {
             let tuning = Tuning { strategy: Strategy::Random, mode, ..Tuning::default() };
             of(500, tuning).expect("there is a formula").points.len()
         };
-        assert!(rounds(Mode::PushPull) < rounds(Mode::Pull) && rounds(Mode::Pull) < rounds(Mode::Push));
+        assert!(rounds(Mode::PushPull) < rounds(Mode::Pull));
+        assert!(rounds(Mode::Pull) < rounds(Mode::Push));
     }
 
     #[test]

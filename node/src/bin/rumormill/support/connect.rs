@@ -166,7 +166,9 @@ pub(crate) async fn wait_for_sync(
         } else if force == Some(true) && (sync.ready || lacks_seed) {
             warn!("the node is {sync}, so data is missing; continuing because of --force");
             return Ok(status);
-        } else if let Some(remedy) = sync.remedy().filter(|_| sync.refused) {
+        } else if sync.refused
+            && let Some(remedy) = sync.remedy()
+        {
             bail!("cannot {operation}: the node is {sync}; {remedy}")
         } else if sync.state == SyncState::Incomplete || lacks_seed {
             let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
