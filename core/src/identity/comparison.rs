@@ -40,6 +40,8 @@ pub(super) struct Details {
     pub(super) awaited_seeds: Vec<Address>,
     /// Whether the sender has known the receiver as a member, or an operator has told it to join the receiver.
     pub(super) expects_receiver: bool,
+    /// Whether the sender started without a cluster, and is not ready yet.
+    pub(super) is_starting: bool,
     pub(super) founding: Option<Founding>,
     /// The members that the sender has known, for a receiver that may join. A new node has no other evidence of a replacement.
     pub(super) members: Vec<KnownProcess>,

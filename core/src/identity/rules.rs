@@ -100,6 +100,7 @@ impl OwnIdentity {
             has_given_up: self.record.has_given_up,
             awaited_seeds: given_up.take(AWAITED_SEEDS_MAX).cloned().collect(),
             expects_receiver: is_known || intent != Intent::None,
+            is_starting: self.started_new && !engine.sync_status().is_ready,
             founding: self.record.founding.clone(),
             members: if may_be_new { self.members.to_saved() } else { Vec::new() },
         };
@@ -205,7 +206,10 @@ impl OwnIdentity {
     ) {
         let (own, other) = (self.get(), &theirs.identity);
         let is_union = own.is_established && other.is_established && !own.overlaps(other);
-        if is_union && !self.has_earlier_data_in_common(theirs, engine) {
+        // A member that has restarted empty, and is still starting, has only early writes, like a node that waits for its seeds.
+        let is_starting = theirs.details.as_ref().is_some_and(|details| details.is_starting);
+        let is_restart = is_starting && comparison.peer.is_some_and(|peer| self.members.knows_by_name(&peer));
+        if is_union && !is_restart && !self.has_earlier_data_in_common(theirs, engine) {
             engine.report_union(own.fingerprint() ^ other.fingerprint(), peer);
         }
         if !self.has_cluster()

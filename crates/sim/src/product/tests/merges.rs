@@ -353,6 +353,19 @@ fn first_node_that_restarts_empty_and_writes_is_accepted_by_its_former_peers() {
 }
 
 #[test]
+fn early_write_of_a_restarted_first_node_opens_no_incident() {
+    let mut cluster = machines(2, 0);
+    cluster.start_first(2);
+    write(&mut cluster, 0, "a");
+    run(&mut cluster, 2);
+    restart(&mut cluster, 0, Stop::Wipe, &[]);
+    write(&mut cluster, 0, "b");
+    run(&mut cluster, 5);
+    assert_keys(&cluster, &[0, 1], &["a", "b"]);
+    assert!(!cluster.has_open_incident(1, 1, "merged"));
+}
+
+#[test]
 fn cluster_of_0_7_stays_together_even_without_a_common_write() {
     for has_common_write in [false, true] {
         let mut cluster = machines(2, 0);

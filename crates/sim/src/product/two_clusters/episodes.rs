@@ -125,10 +125,13 @@ impl Run {
         if has_written {
             self.write(node);
         }
+        let is_reported =
+            is_isolated && has_written && node == nodes[0] && self.layouts[cluster].has_seedless_node();
         self.disturb(&[]);
-        if is_isolated && has_written && node == nodes[0] && self.layouts[cluster].has_seedless_node() {
+        if is_reported {
             self.count("reported replacement");
-            self.run(Duration::from_secs(1));
+            // The node becomes ready.
+            self.run(Duration::from_secs(2));
             self.write(node);
             self.settle();
             self.await_incident(node, "merged");

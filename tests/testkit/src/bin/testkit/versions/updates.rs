@@ -89,6 +89,7 @@ impl Update {
         writer.wait_for_writes(&nodes)?;
         for number in 0..self.node_count {
             nodes[number].stop()?;
+            check_one_cluster(&nodes[number])?;
             nodes[number] = self.start_node(current, number, first_port)?;
             if !self.is_hasty {
                 let listen = nodes[number].process.listen();
@@ -103,6 +104,7 @@ impl Update {
         writer.wait_for_writes(&nodes)?;
         let written = writer.finish();
         wait_on_all(&written, &nodes).context("after the update")?;
+        nodes.iter().try_for_each(check_one_cluster)?;
 
         if self.storage != Storage::Memory {
             nodes.iter_mut().try_for_each(Node::stop)?;
@@ -133,6 +135,14 @@ impl Update {
         let security = if self.has_key { Security::Key } else { Security::Insecure };
         Node::start_with(binary, &name, &listen, security, &flags)
     }
+}
+
+/// Fails if the node has taken a member for another cluster.
+fn check_one_cluster(node: &Node) -> Result<()> {
+    let log = node.process.log();
+    let alarm = log.lines().find(|line| line.contains("refused a peer") || line.contains("are being merged"));
+    ensure!(alarm.is_none(), "a node has logged: {}", alarm.unwrap_or_default());
+    Ok(())
 }
 
 fn wait_on_all(written: &Written, nodes: &[Node]) -> Result<()> {
