@@ -94,6 +94,8 @@ pub(super) struct RecordedNode {
     failing_instances: Set<String>,
     /// The time and the generation of the node's last restart with an empty store.
     pub(super) last_reset: Option<Reset>,
+    /// The time of the latest restart, with or without data, or 0.
+    pub(super) restarted_us: u64,
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
@@ -141,6 +143,7 @@ impl Cluster {
             keys: BTreeMap::new(),
             failing_instances: Set::new(),
             last_reset: None,
+            restarted_us: 0,
             knows_all: roster.known && roster.has_records(node),
             member_statuses: Map::new(),
             recorded_active: 0,
@@ -285,11 +288,13 @@ impl Cluster {
                 now.state = NodeState::Alive;
                 now.generation = generation.0;
                 if again {
+                    now.restarted_us = at_us;
                     now.last_reset = Some(Reset { at_us, generation: generation.0 });
                     self.reset_node(node, false);
                 }
             }
             TraceEvent::Recovered { generation } => {
+                now.restarted_us = at_us;
                 now.state = NodeState::Alive;
                 now.generation = generation.0;
                 self.reset_node(node, true);

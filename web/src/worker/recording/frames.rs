@@ -125,17 +125,15 @@ impl Recording {
         // write was made. A node that has restarted since then may also have received it in its earlier run.
         let is_timed = |receipt: &Receipt| !matches!(self.replication.coverage[receipt.node as usize], Coverage::Complete { since_us } if since_us > write.at_us + CLOCKS_APART_US);
         let is_complete = informed == up && write.is_recorded && holders.iter().all(is_timed);
+        let completion = is_complete.then(|| self.completion(write));
+        let hops = holders.iter().map(|receipt| self.route(write, receipt.node).count() as u32);
         Spread {
             since_us: Some(write.at_us),
             origin: write.node,
             informed,
             up,
-            complete_us: if is_complete { holders.iter().map(|receipt| receipt.at_us).max() } else { None },
-            hops: holders
-                .iter()
-                .map(|receipt| self.route(write, receipt.node).count() as u32)
-                .max()
-                .unwrap_or(0),
+            complete_us: completion.map(|(at_us, _)| at_us),
+            hops: completion.map(|(_, hops)| hops).or_else(|| hops.max()).unwrap_or(0),
             sent: None,
             // A recording does not say whether the nodes' stores are equal, so the cluster counts as
             // converged if all running nodes have every recent write.

@@ -76,15 +76,39 @@ impl Recording {
         self.holders(write).count() as u32
     }
 
+    /// Returns the time and the hops of the write's [completion](rumormill_sim::Completion). All running nodes must have it.
+    pub(super) fn completion(&self, write: &TrackedWrite) -> (u64, u32) {
+        let firsts = (0..).zip(&self.cluster.nodes).filter_map(|(node, state)| {
+            let first = write.receipts_of(node).next().filter(|first| first.at_us <= self.now_us)?;
+            // A node that was down delays the completion only if it has restarted before that.
+            Some((if first.at_us >= state.restarted_us { state.restarted_us } else { 0 }, first))
+        });
+        let mut firsts: Vec<(u64, Receipt)> = firsts.collect();
+        rumormill_core::sort::sort(&mut firsts);
+        let mut at_us = write.at_us;
+        let mut hops = 0;
+        for (running_since_us, first) in firsts {
+            if running_since_us <= at_us {
+                at_us = at_us.max(first.at_us);
+                hops = hops.max(self.route_from(write, Some(first)).count() as u32);
+            }
+        }
+        (at_us, hops)
+    }
+
     /// Returns the receipts by which `write` reached `node`, starting at `node` and ending at the first sender
     /// whose own source is unknown.
     pub(super) fn route(&self, write: &TrackedWrite, node: u32) -> impl Iterator<Item = Receipt> {
+        self.route_from(write, self.receipt(write, node))
+    }
+
+    fn route_from(&self, write: &TrackedWrite, last: Option<Receipt>) -> impl Iterator<Item = Receipt> {
         // A sender that lost its data has several receipts. It forwarded the last one before the next hop.
         let previous = move |next: &Receipt| {
             let latest_us = next.at_us + if self.roster.records_lifecycle { 0 } else { CLOCKS_APART_US };
             write.receipts_of(next.from).filter(|receipt| receipt.at_us <= latest_us).last()
         };
-        let chain = std::iter::successors(self.receipt(write, node), previous);
+        let chain = std::iter::successors(last, previous);
         // The limit ends a cycle, which only a corrupt file contains.
         chain.take_while(|receipt| receipt.from != receipt.node).take(self.roster.names.len())
     }

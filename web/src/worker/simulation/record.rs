@@ -209,6 +209,15 @@ mod tests {
     }
 
     #[test]
+    fn recording_gives_the_same_time_after_restarts_without_data() {
+        let (mut timeline, mut recording) = recorded_preset("mass-restart", 9_000_000);
+        let options = ReportOptions::default();
+        let expected = frames::frame(&mut timeline, &options).spread.complete_us;
+        assert!(expected.is_some_and(|complete_us| complete_us < 2_000_000), "{expected:?}");
+        assert_eq!(recording.frame(&options).spread.complete_us, expected);
+    }
+
+    #[test]
     fn restart_as_an_outbound_only_node_is_no_crash() {
         let (_, recording) = recorded_preset("nat", 13_000_000);
         let incidents = &recording.summary().incidents;
