@@ -129,7 +129,8 @@ pub use write::{Change, ChangeError, Condition, Written};
 
 /// The types that the handle returns, which are also those of the HTTP API.
 pub use rumormill_api::{
-    Catalog, EntryView, InstanceView, MemberEvent, MemberView, StallView, StatusView, SyncView, WatchEvent,
+    Catalog, ConditionKind, EntryView, InstanceView, MemberEvent, MemberView, NodeCondition, StallView,
+    StatusView, SyncView, WatchEvent,
 };
 pub use rumormill_core::engine::SyncState;
 /// The causes in a [`ChangeError`].

@@ -28,6 +28,7 @@ pub struct App {
     visited: [Option<String>; Section::ALL.len()],
     /// The state of each module, indexed by [`Module`].
     modules: [Load; Module::COUNT],
+    has_opened_shop: bool,
     /// Whether a file is being dragged over the page.
     is_dragging: bool,
     /// The node that served the dashboard, if any, as `ws://host:port`.
@@ -92,6 +93,7 @@ impl Component for App {
             route: Route::to(Section::Lab, ""),
             visited: Default::default(),
             modules: [Load::Unused; Module::COUNT],
+            has_opened_shop: false,
             is_dragging: false,
             own_node: page::own_node(),
             lab_input: None,
@@ -295,9 +297,14 @@ impl App {
         }
         page::set_title(&format!("{} · Rumormill", route.section.name()));
         self.route = route;
+        self.has_opened_shop |= self.shows_shop();
     }
 
-    /// Renders the top bar's tabs. The shop has one only while it is visible.
+    fn shows_shop(&self) -> bool {
+        self.is_visible(Section::Live) && Link::parse(&self.route.query).is_simulated()
+    }
+
+    /// Renders the top bar's tabs. The shop has one once it has been opened.
     fn tabs(&self) -> Html {
         let tab = |name: &'static str, title: &'static str, href: String, is_current: bool| {
             html! { <a class="place" {href} aria-current={is_current.then_some("page")} data-testid={format!("place-{name}")}>{ title }</a> }
@@ -305,13 +312,13 @@ impl App {
         let section_tab = |route: Route, is_current| {
             tab(route.section.as_str(), route.section.name(), route.to_string(), is_current)
         };
-        let is_demo = self.is_visible(Section::Live) && Link::parse(&self.route.query).is_simulated();
+        let is_demo = self.shows_shop();
         html! {
             <nav class="places" aria-label="Sections">
                 { section_tab(Route::to(Section::Learn, ""), self.is_visible(Section::Learn)) }
                 { section_tab(self.last(Section::Lab), self.is_visible(Section::Lab)) }
                 { section_tab(self.last(Section::Experiments), self.is_visible(Section::Experiments)) }
-                if is_demo { { tab("demo", "Shop", demo_address(), true) } }
+                if is_demo || self.has_opened_shop { { tab("demo", "Shop", demo_address(), is_demo) } }
                 { section_tab(Route::to(Section::Live, ""), self.is_visible(Section::Live) && !is_demo) }
             </nav>
         }

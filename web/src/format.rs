@@ -166,6 +166,15 @@ pub fn when(at_us: u64, now_us: u64) -> String {
     }
 }
 
+/// Makes the first letter of a text upper case, unless the text starts with an address.
+pub fn capitalized(text: &str) -> String {
+    if text.split(' ').next().is_some_and(|word| word.contains("://")) {
+        return text.to_owned();
+    }
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

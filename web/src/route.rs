@@ -123,6 +123,11 @@ pub fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
 }
 
+/// Removes the punctuation that was copied from the sentence around a link.
+pub fn without_punctuation(text: &str) -> &str {
+    text.trim_end_matches(['.', ',', ';', ':', '!', '?', ')', ']'])
+}
+
 /// Splits a query into the parameters listed in `names` and the rest.
 pub fn partition<'a>(query: &'a str, names: &[&str]) -> (Vec<&'a str>, Vec<&'a str>) {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());

@@ -23,6 +23,8 @@ pub(super) struct SavedContacts {
     unlisted: Vec<Address>,
     /// When the node stops saving the unlisted addresses again, if it knows other members.
     expire_at: Instant,
+    /// Whether the member list has explained the unlisted addresses, so that no peer is missing at them.
+    is_accounted_for: bool,
 }
 
 impl SavedContacts {
@@ -30,8 +32,8 @@ impl SavedContacts {
         self.all.contains(address)
     }
 
-    pub(super) fn on_member_listed(&mut self, member: &Member) {
-        self.unlisted.retain(|address| Some(address) != member.address.as_ref());
+    fn missing(&self) -> &[Address] {
+        if self.is_accounted_for { &[] } else { &self.unlisted }
     }
 }
 
@@ -49,8 +51,49 @@ impl<S: State> Engine<S> {
                 self.seeds.mark_as_contact(address);
             }
         }
-        self.saved_contacts =
-            SavedContacts { all: contacts.clone(), unlisted: contacts, expire_at: now + DIAL_PERIOD };
+        self.saved_contacts = SavedContacts {
+            all: contacts.clone(),
+            unlisted: contacts,
+            expire_at: now + DIAL_PERIOD,
+            is_accounted_for: false,
+        };
+    }
+
+    /// Returns the addresses of the peers from which this node is cut off: those from before its restart that it has not found
+    /// again, and all other members if none of them is active.
+    ///
+    /// No former peer is missing once the node lists as many members as it had saved, which may have moved. Nor is one
+    /// missing once the node lists a member that has run ten minutes longer, and so has the better record of that peer.
+    pub fn missing_peers(&self) -> Vec<Address> {
+        let mut missing = self.saved_contacts.missing().to_vec();
+        if !self.other_nodes().any(|member| member.status.is_active()) {
+            let down = self.other_nodes().filter(|member| member.status == Status::Down);
+            missing.extend(down.filter_map(|member| member.address.clone()));
+        }
+        missing
+    }
+
+    /// Stops saving and missing the peers from before the restart that this node has not found again. They can still return.
+    pub fn give_up_on_former_peers(&mut self) {
+        if !self.saved_contacts.is_accounted_for {
+            self.saved_contacts.unlisted.clear();
+        }
+    }
+
+    pub(super) fn check_contacts_against(&mut self, listed: &Member) {
+        self.saved_contacts.unlisted.retain(|address| Some(address) != listed.address.as_ref());
+        if self.saved_contacts.missing().is_empty() {
+            return;
+        }
+        let lead_ms = self.config.generation.0.saturating_sub(listed.generation.0);
+        let is_senior =
+            listed.status == Status::Alive && listed.address.is_some() && lead_ms > DIAL_PERIOD.as_millis();
+        let listed_count = self.other_nodes().filter(|member| member.address.is_some()).count();
+        self.saved_contacts.is_accounted_for = is_senior || listed_count >= self.saved_contacts.all.len();
+    }
+
+    fn other_nodes(&self) -> impl Iterator<Item = &Member> {
+        self.members().iter().filter(|member| member.id != *self.id() && !member.is_client())
     }
 
     /// Returns the addresses to pass to [`rejoin`](Engine::rejoin) after a restart.
@@ -67,10 +110,7 @@ impl<S: State> Engine<S> {
         let is_retired = |member: &Member| {
             !member.status.is_active() && retired.iter().any(|other| other.address == member.address)
         };
-        let others = self
-            .members()
-            .iter()
-            .filter(|member| member.id != *self.id() && !member.is_client() && !is_retired(member));
+        let others = self.other_nodes().filter(|member| !is_retired(member));
         let (mut departed, remaining): (Vec<&Member>, Vec<&Member>) =
             others.partition(|member| matches!(member.status, Status::Leaving | Status::Left));
         if !remaining.is_empty() {

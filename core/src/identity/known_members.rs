@@ -41,7 +41,7 @@ impl KnownProcess {
     }
 
     fn is_same_member(&self, other: &Self) -> bool {
-        self.member == other.member || self.name == other.name
+        self.member == other.member || (self.name != 0 && self.name == other.name)
     }
 
     fn may_have_seeds(&self, seeds: u32) -> bool {

@@ -18,6 +18,7 @@ mod instances;
 mod membership;
 mod merge;
 mod merge_register;
+mod missing_peers;
 mod plumtree;
 mod ranges;
 mod redial;

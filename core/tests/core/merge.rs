@@ -33,7 +33,7 @@ fn two_clusters() -> Net {
 }
 
 /// Starts the next generation of `old` from its store and its contacts, as a data directory does.
-fn start_from_disk(net: &mut Net, old: &Engine<Store>, join: &[&str]) {
+pub(crate) fn start_from_disk(net: &mut Net, old: &Engine<Store>, join: &[&str]) {
     let name = old.id().as_str();
     let generation = Generation(old.config().generation.0 + 1);
     let store = Store::unmarshal(&old.state().marshal(), Writer { node: id(name), generation });

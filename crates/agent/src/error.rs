@@ -8,9 +8,9 @@ use rumormill_core::ForgetError;
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error(
-    "this operation needs {}, but the node is {sync}; {}",
+    "this operation needs {}, but the node is {}",
     if sync.refused { "a member of the cluster" } else { "a complete store" },
-    sync.remedy().unwrap_or("retry later or use another node")
+    sync.condition().statement()
 )]
 pub struct NotReady {
     /// The state and progress of the sync.

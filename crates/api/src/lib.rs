@@ -52,11 +52,13 @@ pub mod stopped;
 pub mod views;
 mod json;
 mod status;
+mod condition;
 mod sync;
 pub mod values;
 pub mod exact;
 
 pub use cluster::{DnsView, OwnerList};
+pub use condition::{ConditionKind, NodeCondition};
 #[doc(hidden)]
 pub use facts::ArrivalRequest;
 pub use facts::FactList;

@@ -3,6 +3,7 @@
 //! A rumor is a write to [`RUMOR_KEY`]. No node can query a phone, so each phone reports its arrivals to the room. Reports in the
 //! store would be gossip themselves, and would hide the rumor.
 
+use crate::demo::gossip::larger_side;
 use crate::facts::WriteId;
 use rumormill_core::{NodeId, Tuning};
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,9 @@ pub const RUMOR_TEXTS: [&str; 4] = [
 /// Maximum number of phones that a room names.
 pub const PHONES_MAX: usize = 500;
 
+/// Number of seeds of each phone, so that it survives the loss of one.
+const SEEDS_PER_PHONE: usize = 2;
+
 /// The interval at which a phone repeats its report, in milliseconds.
 pub const REPORT_INTERVAL_MS: u64 = 2_000;
 
@@ -38,7 +42,8 @@ const NAMES: [&str; 64] = [
     "Aspen", "Bison", "Coral", "Daisy", "Emu", "Finch", "Grape", "Heron", "Ivy", "Koala", "Lark", "Moon", "Oak", "Pear", "Robin", "Swan",
 ];
 
-/// Response to `GET room/{token}/seat`: the parameters that a browser needs to join the cluster.
+/// Response to `GET room/{token}/seat`: the parameters that a browser needs to join the cluster. A phone that has joined before
+/// presents its badge as the bearer token, and gets the same seeds.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Seat {
     /// Name of the cluster.
@@ -60,7 +65,7 @@ pub struct Invitation {
     pub code: Vec<Vec<bool>>,
 }
 
-/// Identifies a phone in its room. Phones are numbered from 0, in the order of their first reports.
+/// Identifies a phone in its room. Phones are numbered from 0, in the order in which they join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneNumber(pub u16);
 
@@ -72,6 +77,20 @@ impl PhoneNumber {
             0 => name.to_owned(),
             repetition => format!("{name} {}", repetition + 1),
         }
+    }
+
+    /// Returns the phone's nodes among those that are `running`. They are on one side of a split, and on the same side as long as
+    /// a node runs there.
+    pub fn seeds(self, running: &[bool]) -> Vec<usize> {
+        let home = usize::from(self.0) % running.len();
+        let is_far = |node: usize| node >= larger_side(running.len());
+        let mut seeds: Vec<usize> =
+            (home..running.len()).chain(0..home).filter(|node| running[*node]).collect();
+        if seeds.iter().any(|node| is_far(*node) == is_far(home)) {
+            seeds.retain(|node| is_far(*node) == is_far(home));
+        }
+        seeds.truncate(SEEDS_PER_PHONE);
+        seeds
     }
 }
 
@@ -108,6 +127,9 @@ pub struct Arrival {
 pub struct PhoneReport {
     /// The node through which the phone is connected.
     pub host: NodeId,
+    /// A random number that changes whenever the phone starts again without data, as after a reload.
+    #[serde(default)]
+    pub start: u32,
     /// The write that the phone has now.
     pub arrival: Option<Arrival>,
 }
@@ -123,10 +145,12 @@ pub struct Phone {
     /// The phone's name as a member of the cluster.
     pub id: NodeId,
     pub number: PhoneNumber,
-    pub host: NodeId,
+    /// `None` before the first report.
+    pub host: Option<NodeId>,
+    start: u32,
     /// The time of the latest report on the room's clock, in microseconds since the Unix epoch.
     pub reported_us: u64,
-    /// The latest arrivals, oldest first.
+    /// The write that the phone has now, preceded by those that it has replaced.
     pub arrivals: Vec<ReportedArrival>,
 }
 
@@ -138,26 +162,29 @@ pub struct ReportedArrival {
 }
 
 impl Audience {
-    /// Records a report of the member `id`, and returns its number. Returns `None` if it is new and the room is full.
-    pub fn record(&mut self, id: NodeId, report: PhoneReport, at_us: u64) -> Option<PhoneNumber> {
-        let index = self.phones.iter().position(|phone| phone.id == id).unwrap_or(self.phones.len());
-        if index == PHONES_MAX {
+    /// Returns the number of the member `id`, or `None` if it is new and the room is full.
+    pub fn admit(&mut self, id: NodeId) -> Option<PhoneNumber> {
+        if let Some(phone) = self.phone(&id) {
+            return Some(phone.number);
+        }
+        if self.phones.len() == PHONES_MAX {
             return None;
         }
-        if index == self.phones.len() {
-            let number = PhoneNumber(index as u16);
-            self.phones.push(Phone {
-                id,
-                number,
-                host: report.host.clone(),
-                reported_us: at_us,
-                arrivals: Vec::new(),
-            });
+        let number = PhoneNumber(self.phones.len() as u16);
+        self.phones.push(Phone { id, number, host: None, start: 0, reported_us: 0, arrivals: Vec::new() });
+        Some(number)
+    }
+
+    /// [Admits](Self::admit) the member `id`, and records its report.
+    pub fn record(&mut self, id: NodeId, report: PhoneReport, at_us: u64) -> Option<PhoneNumber> {
+        let number = self.admit(id)?;
+        let phone = &mut self.phones[usize::from(number.0)];
+        if phone.start != report.start || report.arrival.is_none() {
+            phone.arrivals.clear();
         }
-        let phone = &mut self.phones[index];
-        phone.host = report.host;
+        phone.host = Some(report.host);
+        phone.start = report.start;
         phone.reported_us = at_us;
-        // A phone that reloads its page receives the write again, even if it has made it.
         if let Some(arrival) = report.arrival
             && phone.arrival_of(&arrival.write).is_none()
         {
@@ -166,10 +193,10 @@ impl Audience {
             }
             phone.arrivals.push(ReportedArrival { arrival, at_us });
         }
-        Some(phone.number)
+        Some(number)
     }
 
-    /// Returns all phones that have ever reported, by number.
+    /// Returns all phones that have ever joined, by number.
     pub fn phones(&self) -> &[Phone] {
         &self.phones
     }
@@ -182,7 +209,7 @@ impl Audience {
 impl Phone {
     /// Returns `true` if the phone still reports. A member list cannot tell, because it marks the phones beyond a split as down.
     pub fn is_present(&self, now_us: u64) -> bool {
-        now_us < self.reported_us + ABSENCE_US
+        self.host.is_some() && now_us < self.reported_us + ABSENCE_US
     }
 
     pub fn arrival_of(&self, write: &WriteId) -> Option<&ReportedArrival> {
@@ -202,7 +229,11 @@ mod tests {
 
     fn report(sequence: u32, from: Option<&str>) -> PhoneReport {
         let write = WriteId { writer: Writer { node: id("tab-a"), generation: Generation(1) }, sequence };
-        PhoneReport { host: id("n1"), arrival: Some(Arrival { write, from: from.map(id), rumor: None }) }
+        PhoneReport {
+            host: id("n1"),
+            start: 1,
+            arrival: Some(Arrival { write, from: from.map(id), rumor: None }),
+        }
     }
 
     #[test]
@@ -213,6 +244,14 @@ mod tests {
         assert_eq!(names.len(), PHONES_MAX);
         assert_eq!(join(PHONES_MAX), None);
         assert_eq!(join(7), Some(PhoneNumber(7)));
+    }
+
+    #[test]
+    fn seeds_of_a_phone_are_on_one_side_of_a_split() {
+        let seeds = |running: &[bool]| [0, 1, 2, 3, 4, 5].map(|number| PhoneNumber(number).seeds(running));
+        assert_eq!(seeds(&[true; 5]), [[0, 1], [1, 2], [2, 0], [3, 4], [4, 3], [0, 1]]);
+        assert_eq!(seeds(&[true, false, false, true, true])[1], [0]);
+        assert_eq!(seeds(&[true, true, true, false, false])[3], [0, 1]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The response of `GET status`, and its parts.
 
+use crate::condition::NodeCondition;
 use crate::leaves::UplinkView;
 use crate::sync::SyncView;
 use rumormill_core::{Generation, Incarnation, NodeId, Status, Tuning};
@@ -60,7 +61,7 @@ pub struct StatusView {
     pub disk: Option<DiskView>,
     /// Traffic and activity statistics.
     pub totals: Totals,
-    /// The state of the node's first sync.
+    /// The node's condition, and the state of its first sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync: Option<SyncView>,
     /// The store's limits and its usage of them.
@@ -136,6 +137,11 @@ impl StatusView {
             warnings: Vec::new(),
             state_kind: None,
         }
+    }
+
+    /// Returns the node's condition.
+    pub fn condition(&self) -> NodeCondition {
+        self.sync.as_ref().map_or(NodeCondition::UNKNOWN, SyncView::condition)
     }
 }
 

@@ -46,7 +46,7 @@ fn report_view(engine: &Engine<impl State>, at: Instant, report: &StatusReport) 
     }
 }
 
-/// Returns the status of a node without the size of its store, a process ID, credentials or a disk.
+/// Returns the status of a node without its condition, the size of its store, a process ID, credentials or a disk.
 pub fn status(
     engine: &Engine<impl State>,
     protection: Protection,

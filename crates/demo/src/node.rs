@@ -105,12 +105,7 @@ impl Node {
     }
 
     pub(crate) fn status(&self, now: Instant) -> StatusView {
-        observe::status(
-            self.agent.engine(),
-            Protection::Loopback,
-            now.since(self.started_at).as_millis(),
-            now,
-        )
+        observe::status(&self.agent, Protection::Loopback, now.since(self.started_at).as_millis(), now)
     }
 
     fn record(&mut self, event: TraceEvent, now: Instant) {

@@ -83,6 +83,7 @@ impl NodeHandle {
 
     /// Marks the node as synced if it is [incomplete](crate::SyncState::Incomplete) or waits for a [seed](crate::NodeBuilder::require_seed),
     /// also across restarts. Returns `true` if it did. A node that is still receiving data first finishes that.
+    /// A synced node instead gives up on the peers from before its restart that it has not found again.
     ///
     /// Use this only for the first node of a new cluster, or if every node that had the missing data is permanently lost.
     ///

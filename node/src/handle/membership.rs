@@ -136,11 +136,9 @@ impl NodeHandle {
                 }
             }
         };
-        let Ok(result) = timeout(JOIN_TIMEOUT, found).await else {
-            // The operator has been told that nothing was merged.
-            self.call_agent(|agent, _| agent.end_join()).await?;
-            return Ok(None);
-        };
+        let result = timeout(JOIN_TIMEOUT, found).await.unwrap_or(Ok(None));
+        // No cluster may use the permission after the operator has learned the outcome.
+        self.call_agent(|agent, _| agent.end_join()).await?;
         result
     }
 

@@ -4,7 +4,6 @@
 use super::problem::Failure;
 use super::scope::accepts_partial_data;
 use crate::handle::NodeHandle;
-use crate::read::hide_sync_details;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
@@ -75,7 +74,7 @@ impl AccessGuard<'_> {
         if let Some(DenialReason::Unavailable(ChangeError::NotReady(error))) = &mut obstacle
             && !caller.permissions.can_see_store_size()
         {
-            hide_sync_details(&mut error.sync);
+            error.sync.hide_details();
         }
         if let (None, AffectedKeys::Key(key)) = (&obstacle, reach) {
             obstacle =

@@ -25,12 +25,8 @@ use rumormill_replica::http::page::DashboardFiles;
 use rumormill_replica::http::server;
 use rumormill_replica::trust::random;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
-
-/// Number of seeds of each phone, so that it survives the loss of one.
-const SEEDS_PER_PHONE: usize = 2;
 
 /// Maximum size of a phone's report, in bytes.
 const REPORT_BYTES_MAX: usize = 2_048;
@@ -54,7 +50,6 @@ struct Shared {
     authenticator: Authenticator,
     endpoints: watch::Sender<Vec<Endpoint>>,
     audience: watch::Sender<Option<Audience>>,
-    issued_seat_count: AtomicUsize,
 }
 
 /// The gossip endpoint of a node.
@@ -81,7 +76,6 @@ impl Room {
             authenticator: Authenticator::new(None, proofs, status.protection),
             endpoints: watch::Sender::new(nodes.iter().map(Endpoint::of).collect()),
             audience,
-            issued_seat_count: AtomicUsize::new(0),
         });
         let inside = Router::new()
             .route("/seat", get(issue_seat))
@@ -137,16 +131,17 @@ async fn refuse_dashboard() -> Failure {
     problem(StatusCode::FORBIDDEN, "room", "Not a dashboard", detail)
 }
 
-/// Assigns the phones to the running nodes in turn.
-async fn issue_seat(State(room): State<Arc<Shared>>) -> Json<Seat> {
-    let endpoints = room.endpoints.borrow();
-    let mut seeds: Vec<usize> =
-        (0..endpoints.len()).filter(|number| !endpoints[*number].acceptor.is_closed()).collect();
-    let turn = room.issued_seat_count.fetch_add(1, Ordering::Relaxed) % seeds.len().max(1);
-    seeds.rotate_left(turn);
-    seeds.truncate(SEEDS_PER_PHONE);
+/// The seat always has a new badge, which a phone needs if another tab has taken its name.
+async fn issue_seat(State(room): State<Arc<Shared>>, headers: HeaderMap) -> Result<Json<Seat>, StatusCode> {
     let badge = room.authenticator.issue_browser_credential();
-    Json(Seat { cluster: room.cluster.clone(), badge, tuning: room.tuning, seeds })
+    let badges = bearer_token(&headers).into_iter().chain([badge.as_str()]);
+    let id = room.authenticator.browser_client_name(badges).ok_or(StatusCode::UNAUTHORIZED)?;
+    let mut number = None;
+    room.audience.send_modify(|audience| number = audience.get_or_insert_default().admit(id));
+    let running: Vec<bool> =
+        room.endpoints.borrow().iter().map(|endpoint| !endpoint.acceptor.is_closed()).collect();
+    let seeds = number.ok_or(StatusCode::CONFLICT)?.seeds(&running);
+    Ok(Json(Seat { cluster: room.cluster.clone(), badge, tuning: room.tuning, seeds }))
 }
 
 async fn record_report(

@@ -18,7 +18,6 @@ pub(crate) use page::KeySelection;
 #[cfg(feature = "consul")]
 pub(crate) use page::PageItem;
 pub(crate) use reader::{ReadInterrupted, ScopedReader};
-pub(crate) use redact::hide_sync_details;
 pub(crate) use response::admit_response;
 pub(crate) use scan::KeyScan;
 

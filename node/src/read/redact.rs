@@ -2,7 +2,7 @@
 
 use rumormill_api::access::Scope;
 use rumormill_api::sample::Sample;
-use rumormill_api::{FactList, IncidentList, MinuteList, StatusView, SyncView, exact};
+use rumormill_api::{FactList, IncidentList, MinuteList, StatusView, exact};
 use rumormill_core::store::Fact;
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 
@@ -20,14 +20,6 @@ pub(crate) trait Redact: Sized {
     }
 }
 
-/// Removes the numbers of entries, which reveal the size of the store.
-pub(crate) fn hide_sync_details(sync: &mut SyncView) {
-    sync.keys = None;
-    sync.of = None;
-    sync.awaited_seeds.clear();
-    sync.refused_by = None;
-}
-
 impl Redact for StatusView {
     fn redact(&mut self, scope: &Scope) {
         // Counting the keys in the scope would take time proportional to their number.
@@ -38,11 +30,10 @@ impl Redact for StatusView {
         if let Some(uplink) = &mut self.uplink {
             uplink.grant = None;
         }
-        // The brief status of an observer has neither field.
         if let Some(sync) = &mut self.sync {
-            hide_sync_details(sync);
-            self.scope = Some(scope.prefixes().to_vec());
+            sync.hide_details();
         }
+        self.scope = Some(scope.prefixes().to_vec());
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) fn status(driver: &StoreDriver) -> StatusView {
 /// Returns the part of the status that each update for an observer has.
 pub(crate) fn brief_status(driver: &StoreDriver) -> StatusView {
     let uptime_ms = u64::try_from(driver.clock.uptime().as_millis()).unwrap_or(u64::MAX);
-    let mut status = observe::status(driver.engine(), driver.logic.protection, uptime_ms, driver.now());
+    let mut status = observe::status(&driver.logic.agent, driver.logic.protection, uptime_ms, driver.now());
     status.pid = std::process::id();
     status.disk = driver.logic.disk.as_ref().map(CommitHandle::view);
     if let Some(proofs) = &driver.proofs {

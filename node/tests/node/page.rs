@@ -187,6 +187,21 @@ async fn missing_dashboard_is_reported_with_instructions() {
     assert_eq!(page.body.contains("cargo xtask demo"), !cfg!(feature = "dashboard"), "{}", page.body);
 }
 
+#[cfg(feature = "dashboard")]
+#[tokio::test]
+async fn embedded_files_are_compressed_for_a_browser_without_brotli() {
+    let node = node("web").start().await.expect("start");
+    let page = request(&node, "GET", "/", &[], "").await.body;
+    let name = page.split('"').find(|word| word.ends_with(".css")).expect("the page has a style sheet");
+    let path = format!("/{}", name.trim_start_matches("./"));
+    let length = async |accepted: &str| {
+        let response = request(&node, "HEAD", &path, &[("accept-encoding", accepted)], "").await;
+        assert_eq!(response.headers.get("content-encoding").map_or("identity", String::as_str), accepted);
+        response.headers["content-length"].parse::<usize>().expect("a length")
+    };
+    assert!(length("gzip").await * 3 < length("identity").await);
+}
+
 #[tokio::test]
 async fn refused_browser_gets_a_page_and_other_clients_get_json() {
     let node = node("web").start().await.expect("start");

@@ -9,6 +9,7 @@ use web_sys::{AddEventListenerOptions, Event, EventTarget};
 pub struct Listener {
     target: EventTarget,
     kind: &'static str,
+    captures: bool,
     closure: Closure<dyn FnMut(Event)>,
 }
 
@@ -20,8 +21,26 @@ impl Listener {
         kind: &'static str,
         on_event: impl FnMut(Event) + 'static,
     ) -> Self {
-        let closure = Closure::new(on_event);
+        Self::in_phase(target, kind, false, Closure::new(on_event))
+    }
+
+    /// Like [`Listener::new`], but precedes the listeners of the elements within `target`.
+    pub(super) fn capturing(
+        target: &EventTarget,
+        kind: &'static str,
+        on_event: impl FnMut(Event) + 'static,
+    ) -> Self {
+        Self::in_phase(target, kind, true, Closure::new(on_event))
+    }
+
+    fn in_phase(
+        target: &EventTarget,
+        kind: &'static str,
+        captures: bool,
+        closure: Closure<dyn FnMut(Event)>,
+    ) -> Self {
         let options = AddEventListenerOptions::new();
+        options.set_capture(captures);
         options.set_passive(false);
         target
             .add_event_listener_with_callback_and_add_event_listener_options(
@@ -30,14 +49,18 @@ impl Listener {
                 &options,
             )
             .expect("failed to add an event listener");
-        Self { target: target.clone(), kind, closure }
+        Self { target: target.clone(), kind, captures, closure }
     }
 }
 
 impl Drop for Listener {
     fn drop(&mut self) {
         // Removing a registered listener cannot fail.
-        let _ = self.target.remove_event_listener_with_callback(self.kind, function(&self.closure));
+        let _ = self.target.remove_event_listener_with_callback_and_bool(
+            self.kind,
+            function(&self.closure),
+            self.captures,
+        );
     }
 }
 

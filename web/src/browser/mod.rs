@@ -1,7 +1,9 @@
 //! Rust wrappers for browser APIs. Other modules use these instead of `web-sys` and `js-sys`.
 
 mod background;
+pub mod repeats;
 pub mod scope;
+pub mod stash;
 mod listener;
 pub mod http;
 pub mod page;

@@ -454,15 +454,12 @@ impl Drop for Tabs {
     }
 }
 
-/// Calls `left` when the user reloads, closes or navigates away from the page. The callback must return
-/// quickly.
-pub fn on_leave(mut left: impl FnMut() + 'static) -> Listener {
-    Listener::new(&window(), "pagehide", move |_| left())
-}
-
-/// Calls `prepare` before the browser prints the page.
-pub fn on_print(mut prepare: impl FnMut() + 'static) -> Listener {
-    Listener::new(&window(), "beforeprint", move |_| prepare())
+/// Calls `changed` with `true` before the browser prints the page, and with `false` afterwards.
+pub fn on_print(changed: impl Fn(bool) + Clone + 'static) -> [Listener; 2] {
+    [("beforeprint", true), ("afterprint", false)].map(|(kind, is_printing)| {
+        let changed = changed.clone();
+        Listener::new(&window(), kind, move |_| changed(is_printing))
+    })
 }
 
 #[cfg(test)]

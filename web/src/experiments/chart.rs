@@ -17,6 +17,18 @@ const LABEL_GAP: f64 = 0.05;
 /// Minimum distance between the labels of the horizontal axis, as a fraction of the plot's width.
 const TICK_GAP: f64 = 0.095;
 
+/// The vertical distance below which one point would cover another, as a fraction of the plot's height.
+const OVERLAP: f64 = 0.025;
+
+/// The text at the end of a line or of its theory.
+struct Label {
+    y: f64,
+    class: Classes,
+    /// The part that is shortened if the label is too long.
+    name: String,
+    suffix: String,
+}
+
 pub(super) struct Chart<'a> {
     study: &'a Study,
     lines: &'a [Line<'a>],
@@ -185,9 +197,14 @@ impl<'a> Chart<'a> {
         } else {
             pointer.on_select.reform(move |_| Some(point))
         };
+        // A point steps aside from those of earlier lines, towards the middle.
+        let is_near = |other: &&Line<'_>| (self.y(&other.dots[column]) - self.y(dot)).abs() < OVERLAP;
+        let covered =
+            if self.is_continuous { self.lines[..line].iter().filter(is_near).count() as i32 } else { 0 };
+        let shift = if self.columns[column] > 0.5 { -covered } else { covered };
         html! {
             <span class={classes!("plot-dot", ink(line), shape, is_selected.then_some("plot-selected"))}
-                style={place(self.x(line, column), self.y(dot))} {onpointerenter} {onclick} data-testid={format!("plot-dot-{point}")} />
+                style={format!("{};--shift:{shift}", place(self.x(line, column), self.y(dot)))} {onpointerenter} {onclick} data-testid={format!("plot-dot-{point}")} />
         }
     }
 
@@ -218,33 +235,45 @@ impl<'a> Chart<'a> {
 
     /// Labels each line and its theory at the height of their last values.
     fn labels(&self) -> Html {
-        let mut labels: Vec<(f64, Classes, String)> = Vec::new();
+        let mut labels: Vec<Label> = Vec::new();
         for (index, line) in self.lines.iter().enumerate() {
             let mut dots = self.order.iter().map(|column| &line.dots[*column]);
-            if let Some(theory) = dots.clone().rev().find_map(|dot| dot.theory)
-                && labels.iter().all(|(.., text)| text != theory.label)
+            if let Some((skipped, dot, theory)) =
+                dots.clone().rev().enumerate().find_map(|(at, dot)| Some((at, dot, dot.theory?)))
+                && labels.iter().all(|label| label.name != theory.label)
             {
-                let class = classes!("plot-label-theory", ink(index));
-                labels.push((self.vertical.position(theory.value), class, theory.label.to_owned()));
+                // The label is at the right edge, even if the theory ends earlier.
+                let end = short_value(self.study.against(), &self.study.points[dot.point]);
+                labels.push(Label {
+                    y: self.vertical.position(theory.value),
+                    class: classes!("plot-label-theory", ink(index)),
+                    name: theory.label.to_owned(),
+                    suffix: if skipped > 0 { format!(", at {end}") } else { String::new() },
+                });
             }
             if let Some(dot) = dots.rfind(|dot| dot.summary.is_some()) {
                 let mean =
                     dot.mean().map_or_else(|| "never".to_owned(), |mean| figure(self.study.measure, mean));
-                let text = match (self.is_continuous, line.name.as_str()) {
-                    (true, "") => format!("{}: {mean}", self.study.point_name(dot.point)),
-                    (true, name) => format!("{name}: {mean}"),
-                    (false, name) => name.to_owned(),
+                let (name, suffix) = match (self.is_continuous, line.name.as_str()) {
+                    (true, "") => (self.study.point_name(dot.point), format!(": {mean}")),
+                    (true, name) => (name.to_owned(), format!(": {mean}")),
+                    (false, name) => (name.to_owned(), String::new()),
                 };
-                labels.push((self.y(dot), classes!("plot-label", ink(index)), text));
+                labels.push(Label {
+                    y: self.y(dot),
+                    class: classes!("plot-label", ink(index)),
+                    name,
+                    suffix,
+                });
             }
         }
-        sort_by(&mut labels, |a, b| b.0.total_cmp(&a.0));
+        sort_by(&mut labels, |a, b| b.y.total_cmp(&a.y));
         let count = labels.len();
         let mut free_up_to = 1.0;
-        let label = |(rank, (y, class, text)): (usize, (f64, Classes, String))| {
+        let label = |(rank, Label { y, class, name, suffix }): (usize, Label)| {
             let y = y.max((count - 1 - rank) as f64 * LABEL_GAP).min(free_up_to);
             free_up_to = y - LABEL_GAP;
-            html! { <span {class} style={place(0.0, y)}>{ text }</span> }
+            html! { <span {class} style={place(0.0, y)}><span title={name.clone()}>{ name }</span>{ suffix }</span> }
         };
         labels.into_iter().enumerate().map(label).collect()
     }

@@ -36,6 +36,8 @@ pub struct ExperimentsProps {
 #[derive(Debug)]
 pub enum Msg {
     Edit(Edit),
+    /// The user has clicked a link with this query.
+    Clicked(String),
     WorkerEvent(WorkerEvent),
     /// Restarts the Web Workers after a failure.
     Retry,
@@ -113,6 +115,9 @@ impl Component for Experiments {
                     ctx.props().on_query.emit((self.own_query.clone(), false));
                 }
             }
+            // An invalid edit leaves the address unchanged, so the browser does not follow a link to that address.
+            Msg::Clicked(query) if query == ctx.props().query.as_str() => self.open_query(&query),
+            Msg::Clicked(_) => return false,
             Msg::WorkerEvent(event) => self.worker_error = self.workers.handle(event).err(),
             Msg::Retry => self.worker_error = None,
             Msg::Select(point) => self.selected = point,
@@ -154,7 +159,7 @@ impl Component for Experiments {
         let (done, all) = self.workers.queue().progress();
         html! {
             <div class="experiments" data-testid="experiments" data-done={done.to_string()} data-all={all.to_string()}>
-                { questions(&self.form) }
+                { questions(&self.form, &ctx.link().callback(Msg::Clicked)) }
                 <section class="experiments-answer" aria-label="Answer">
                     { self.notices(ctx) }
                     { match &self.study {

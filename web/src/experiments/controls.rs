@@ -8,12 +8,15 @@ use crate::ui::{Choice, SelectField, TextField};
 use rumormill_sim::experiment::{Conditions, Measure, Setting};
 use yew::prelude::*;
 
-pub(super) fn questions(form: &Form) -> Html {
+/// Renders the links to the prepared questions. A click also passes the link's query to `on_click`.
+pub(super) fn questions(form: &Form, on_click: &Callback<String>) -> Html {
     let links = QUESTIONS.iter().map(|question| {
-        let href = Route::to(Section::Experiments, &format!("question={}", question.name)).to_string();
+        let query = format!("question={}", question.name);
+        let href = Route::to(Section::Experiments, &query).to_string();
+        let onclick = on_click.reform(move |_: MouseEvent| query.clone());
         let is_current = Form::parse(question.query).is_ok_and(|prepared| prepared == *form);
         html! {
-            <a {href} aria-current={is_current.then_some("page")} data-testid={format!("question-{}", question.name)}>
+            <a {href} {onclick} aria-current={is_current.then_some("page")} data-testid={format!("question-{}", question.name)}>
                 { question.title }
             </a>
         }

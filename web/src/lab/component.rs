@@ -8,6 +8,7 @@ use super::pointer::Drag;
 use super::reload;
 use super::share_state::{ShareMsg, Sharing};
 use crate::browser::hook::Hook;
+use crate::browser::stash::Stash;
 use crate::browser::time::Timeout;
 use crate::browser::{Job, Listener, page};
 use crate::handoff::{LabInput, NumberedInput};
@@ -78,7 +79,7 @@ pub struct Lab {
     /// The timer that releases memory while the section is hidden.
     idle_timer: Option<Timeout>,
     _key_listener: Listener,
-    _leave_listener: Option<Listener>,
+    _stash: Option<Stash>,
 }
 
 impl Component for Lab {
@@ -100,7 +101,7 @@ impl Component for Lab {
             hook: Hook::new(move |id, name| link.send_message(Msg::TraceHash(id, name))),
             idle_timer: None,
             _key_listener: listen_to_keys(ctx),
-            _leave_listener: reload::save_on_leave(ctx, |lab| lab.sim.save(&lab.url.query)),
+            _stash: reload::stash_run(ctx, |lab| lab.sim.save(&lab.url.query)),
         };
         lab.send(commands);
         let props = ctx.props();

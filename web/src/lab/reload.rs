@@ -1,29 +1,20 @@
-//! Keeps the run in the tab's session storage while the page reloads. The run is written once, when the page is left, so it
-//! affects neither the address nor the browser's history.
+//! Keeps the run in the tab's session storage while the page is hidden or reloads. That affects neither the address nor the
+//! browser's history.
 
 use super::model::saved_run::SavedRun;
-use crate::browser::{Listener, page};
+use crate::browser::page;
+use crate::browser::stash::Stash;
 use yew::{Component, Context};
 
 const STORAGE_KEY: &str = "rumormill.run";
 
-/// Saves the run when the page is left. An embedded dashboard saves nothing, because all frames of a tab share the storage.
-pub(super) fn save_on_leave<C: Component>(
-    ctx: &Context<C>,
-    encode: fn(&C) -> Option<String>,
-) -> Option<Listener> {
+/// An embedded dashboard saves nothing, because all frames of a tab share the storage.
+pub(super) fn stash_run<C: Component>(ctx: &Context<C>, encode: fn(&C) -> Option<String>) -> Option<Stash> {
     if page::is_embedded() {
         return None;
     }
     let link = ctx.link().clone();
-    Some(page::on_leave(move || {
-        let Some(lab) = link.get_component() else { return };
-        // A page that the browser restored from its cache has saved an earlier run.
-        page::take_from_tab(STORAGE_KEY);
-        if let Some(text) = encode(&lab) {
-            page::store_in_tab(STORAGE_KEY, &text);
-        }
-    }))
+    Some(Stash::new(STORAGE_KEY, move || encode(&*link.get_component()?)))
 }
 
 /// Removes the saved run from the storage. Returns it, unless the URL `query` has a link to another run.

@@ -30,8 +30,8 @@ pub(super) enum Msg {
     ToggleSplit,
     /// The script has split or healed the network, which renames a button.
     NetworkChanged,
-    /// The run has skipped to its result, because the page is about to be printed.
-    Skipped,
+    /// The page is about to be printed, or has been printed.
+    Printing(bool),
 }
 
 pub(super) struct Figure {
@@ -41,9 +41,10 @@ pub(super) struct Figure {
     /// The number of the user's inputs so far. It also gives each new run another seed.
     input_count: u64,
     is_in_view: bool,
+    is_printing: bool,
     canvas: NodeRef,
     _in_view: Option<InView>,
-    _print: Listener,
+    _print: [Listener; 2],
 }
 
 impl Component for Figure {
@@ -56,15 +57,16 @@ impl Component for Figure {
         let printed = Rc::clone(&player);
         let link = ctx.link().clone();
         // After a slow update, Yew would postpone the rendering until the page has been printed.
-        let _print = page::on_print(move || {
+        let _print = page::on_print(move |is_printing| {
             printed.borrow_mut().run.finish();
-            link.send_message(Msg::Skipped);
+            link.send_message(Msg::Printing(is_printing));
         });
         Self {
             player,
             experiment: Some(0),
             input_count: 0,
             is_in_view: false,
+            is_printing: false,
             canvas: NodeRef::default(),
             _in_view: None,
             _print,
@@ -82,9 +84,8 @@ impl Component for Figure {
                 return true;
             }
             Msg::NetworkChanged => return true,
-            Msg::Skipped => {
-                // A new subject ends a pause of the stage.
-                self.input_count += 1;
+            Msg::Printing(is_printing) => {
+                self.is_printing = is_printing;
                 return true;
             }
             Msg::Start(experiment) => {
@@ -122,7 +123,11 @@ impl Component for Figure {
         };
         let run = &self.player.borrow().run;
         let split_label = if run.sim.has_cuts() { "Heal" } else { "Split" };
-        let hint = if run.rules.write.is_some() {
+        // A new subject ends a pause of the stage.
+        let subject = format!("{} {}", self.input_count, self.is_printing);
+        let hint = if self.experiment.is_none() {
+            "You have taken over from the experiment. Its button starts it again."
+        } else if run.rules.write.is_some() {
             "Click a node to write there or to crash it."
         } else {
             "Click a node to crash it."
@@ -130,7 +135,7 @@ impl Component for Figure {
         html! {
             <figure class="figure" data-testid={format!("figure-{}", chapter.name)} aria-label={chapter.title}>
                 <Stage id={chapter.name} has_heading=false scene={self.scene_callback(ctx)} {menu} canvas={self.canvas.clone()}
-                    subject={self.input_count.to_string()} is_active={self.is_in_view} is_dark={ctx.props().is_dark} />
+                    {subject} is_active={self.is_in_view} is_dark={ctx.props().is_dark && !self.is_printing} />
                 <div class="figure-controls">
                     { for (0..chapter.experiments.len()).map(experiment_button) }
                     if run.rules.can_split {

@@ -87,7 +87,6 @@ impl Live {
 
     pub(super) fn on_credentials_changed(&mut self, ctx: &Context<Self>) {
         if self.session.credential().is_none() {
-            self.browser_node.leave();
             self.discard_copies(ctx);
         }
         self.session.restart();
@@ -95,6 +94,8 @@ impl Live {
 
     /// Removes the cluster's data from every place outside the session.
     pub(super) fn discard_copies(&mut self, ctx: &Context<Self>) {
+        self.browser_node.leave();
+        self.writes_through_browser = false;
         self.modal = None;
         self.sharing = None;
         self.error = None;
@@ -182,7 +183,12 @@ impl Live {
         });
         let Some(api) = self.session.api() else { return };
         for (name, id, port) in SAMPLE_INSTANCES {
-            api.send("POST", "services", Some(json!({ "name": name, "id": id, "port": port })), done.clone());
+            api.send(
+                "POST",
+                "services",
+                Some(json!({ "name": name, "id": id, "port": port, "persist": false })),
+                done.clone(),
+            );
         }
     }
 

@@ -18,10 +18,12 @@ use super::session::{Session, clock_ms};
 use super::simulated::demo_address;
 use crate::address::NodeAddress;
 use crate::browser::page::{self, Tabs};
+use crate::browser::repeats::ignore_repeats;
 use crate::browser::{Listener, time::Interval};
 use crate::draw::views::ViewKind;
 use crate::handoff::Handoff;
 use crate::ui::share::Copied;
+use rumormill_api::ConditionKind;
 use rumormill_core::{NodeId, ordered};
 use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
@@ -116,7 +118,8 @@ pub struct Live {
     /// While the failover notice is shown: the node that became unresponsive, and the time of the failover in
     /// microseconds on the new node's clock.
     pub(super) failover_notice: Option<FailoverNotice>,
-    pub(super) is_partition_dismissed: bool,
+    /// The connected node's condition when the user dismissed its notice, or that of a partition.
+    pub(super) dismissed_warning: Option<ConditionKind>,
     /// The members from which the dashboard has failed over.
     pub(super) unresponsive_members: ordered::Set<NodeId>,
     /// The address that was connected before the user chose another member. Live returns to it if the new
@@ -140,6 +143,7 @@ pub struct Live {
     pub(super) is_dirty: bool,
     _ticks: Interval,
     _keys: Listener,
+    _repeats: [Listener; 2],
     _tabs: Option<Tabs>,
     _sign_in_links: Listener,
 }
@@ -200,7 +204,7 @@ impl Component for Live {
             error: None,
             failover: Failover::default(),
             failover_notice: None,
-            is_partition_dismissed: false,
+            dismissed_warning: None,
             unresponsive_members: ordered::Set::new(),
             previous_address: None,
             reached_addresses: ordered::Map::new(),
@@ -214,6 +218,7 @@ impl Component for Live {
             is_dirty: false,
             _ticks: Interval::new(TICK_MS, move || tick.emit(())),
             _keys: listen_to_keys(ctx),
+            _repeats: ignore_repeats(".live"),
             _tabs: credentials::share(move || on_credentials.emit(())),
             _sign_in_links: credentials::on_link_opened(move || on_link.emit(())),
         };
@@ -302,7 +307,9 @@ impl Component for Live {
             }
             Msg::CredentialsChanged => self.on_credentials_changed(ctx),
             Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
-            Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
+            Msg::Dismiss(Dismissal::Warning) => {
+                self.dismissed_warning = Some(self.session.model.borrow().condition().kind)
+            }
             Msg::Dismiss(Dismissal::Failover) => self.failover_notice = None,
             Msg::Dismiss(Dismissal::Unrecorded) => {
                 self.session.model.borrow_mut().queries.missing_from_recording.clear()
@@ -396,11 +403,13 @@ impl Live {
         }
         self.session.poll(demand);
         let shows_samples = demand.gossip.is_some_and(|focus| focus.takes_samples);
-        if self.is_partition_dismissed {
-            // A later partition gets a new notice.
-            let rows = members::rows(&self.session.model.borrow(), now_ms);
-            self.is_partition_dismissed = partition_warning(&rows).is_some();
-        }
+        // A later problem gets a new notice.
+        self.dismissed_warning.take_if(|kind| {
+            let view = self.session.model.borrow();
+            let condition = view.condition();
+            condition.kind != *kind
+                || (condition.is_well() && partition_warning(&members::rows(&view, now_ms)).is_none())
+        });
         let writes = self.session.model.borrow().writes_at(u64::MAX);
         if writes != self.store_revision.writes && now_ms >= self.store_revision.sampled_ms + HISTORY_MIN_MS {
             self.store_revision = StoreRevision { writes, sampled_ms: now_ms };

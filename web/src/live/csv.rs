@@ -42,6 +42,8 @@ mod tests {
         let row = MemberRow {
             id: NodeId::new("n1").unwrap(),
             is_browser_tab: false,
+            is_phone: false,
+            condition: None,
             is_outbound_only: false,
             hubs: Vec::new(),
             installed: Default::default(),

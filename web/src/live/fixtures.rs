@@ -34,6 +34,7 @@ pub(super) fn status(node: &str, version: u64) -> StatusView {
     view.store.keys = 1;
     view.store.version = version;
     view.store.hash = hash(version);
+    view.sync = serde_json::from_str(r#"{"state": "synced", "ready": true}"#).ok();
     view
 }
 

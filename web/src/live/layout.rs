@@ -11,7 +11,7 @@ use super::model::overview_tab::summary::{Summary, partition_warning};
 use super::model::state::View;
 use super::msg::{Dismissal, Modal, Msg};
 use super::panel::browser_node::BrowserNodePanel;
-use super::panel::cells::tone;
+use super::panel::cells::{tone, with_code};
 use super::panel::configure::Configure;
 use super::panel::connect::{address_form, node_selector, welcome};
 use super::panel::help::help;
@@ -27,10 +27,10 @@ use super::tabs::{
     topology,
 };
 use crate::browser::{page, time::zone_minutes};
-use crate::format::set_zone;
+use crate::format::{capitalized, set_zone};
 use crate::ui::{Announcer, Button, Notice, Tone};
 use rumormill_api::demo::gossip::Topic;
-use rumormill_api::{Protection, Role};
+use rumormill_api::{NodeCondition, Protection, Role};
 use rumormill_core::Status;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -154,7 +154,7 @@ impl Live {
         let view = screen.view();
         let notice = |title: String, text: String, testid: &'static str, dismissal: Dismissal| {
             let onclose: Callback<()> = screen.send(move || Msg::Dismiss(dismissal.clone()));
-            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ text }</p></Notice> }
+            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ with_code(&text) }</p></Notice> }
         };
         let cluster = self.session.previous_cluster.as_ref().zip(view.status.as_ref()).map(|(before, status)| {
             let text = format!("The node at this address now belongs to the cluster {}, and no longer to {before}. Check the address.", status.cluster);
@@ -171,13 +171,17 @@ impl Live {
                     Dismissal::Failover,
                 )
             });
-        let partition = if view.is_current() && !self.is_partition_dismissed {
-            partition_warning(&screen.rows)
-        } else {
+        let condition = view.condition();
+        let warning = if !view.is_current() || self.dismissed_warning == Some(condition.kind) {
             None
+        } else if condition.is_well() {
+            partition_warning(&screen.rows)
+                .map(|(title, text)| notice(title, text, "live-partition", Dismissal::Warning))
+        } else {
+            // A node of 0.8.0 is unknown until it has been queried.
+            let title = view.sync().and(view.doubt());
+            title.map(|title| notice(title, explain(&condition), "live-condition", Dismissal::Warning))
         };
-        let partition =
-            partition.map(|(title, text)| notice(title, text, "live-partition", Dismissal::Partition));
         let error = self.error.as_ref().map(|ActionError { title, text }| {
             notice((*title).into(), text.clone(), "live-error", Dismissal::Error)
         });
@@ -186,7 +190,7 @@ impl Live {
         });
         let failure =
             status::failure(self.session.connection(), view.node(), now_ms, screen.send(|| Msg::Retry));
-        html! { <div class="live-notices">{ failure }{ cluster }{ failover }{ partition }{ error }{ unrecorded(screen) }{ for lost }</div> }
+        html! { <div class="live-notices">{ failure }{ cluster }{ failover }{ warning }{ error }{ unrecorded(screen) }{ for lost }</div> }
     }
 
     fn modal(&self, screen: &Rc<Screen>) -> Html {
@@ -231,6 +235,12 @@ fn tab_bar(screen: &Screen) -> Html {
     };
     let tabs = if screen.view().state_kind().is_some() { &[Tab::Gossip][..] } else { &Tab::ALL };
     html! { <nav class="live-tabs" aria-label="Cluster">{ for tabs.iter().copied().map(tab) }</nav> }
+}
+
+/// Returns the reason and the remedy as sentences.
+fn explain(condition: &NodeCondition) -> String {
+    let parts = condition.reason.iter().chain(&condition.remedy);
+    parts.map(|part| capitalized(part) + ".").collect::<Vec<_>>().join(" ")
 }
 
 /// Renders the notice for a recording from which members are missing.

@@ -23,7 +23,8 @@ pub enum Modal {
 #[derive(Debug, Clone)]
 pub enum Dismissal {
     OtherCluster,
-    Partition,
+    /// The notice of the connected node's condition, or of a partition.
+    Warning,
     Failover,
     Error,
     Unrecorded,

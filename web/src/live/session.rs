@@ -18,6 +18,7 @@ use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_api::demo::ServerEvent;
 use rumormill_api::exact::{Command, Request, ServerMessage};
 use rumormill_core::NodeId;
+use rumormill_core::engine::SyncState;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, rc::Rc};
 use yew::{Callback, platform::spawn_local};
@@ -284,7 +285,9 @@ impl Session {
 
     fn poll_http(&self) {
         let mut view = self.model.borrow_mut();
-        if !view.is_current() || view.state_kind().is_some() {
+        // A node that lacks data would only repeat its condition.
+        let has_data = view.sync().is_some_and(|sync| sync.state == SyncState::Synced);
+        if !view.is_current() || view.state_kind().is_some() || !has_data {
             return;
         }
         let writes = view.writes_at(u64::MAX);

@@ -37,6 +37,9 @@ pub struct ButtonProps {
     /// keyboard focus.
     #[prop_or_default]
     pub idle: bool,
+    /// Whether each click of a quick series counts, even where [repeats](crate::browser::repeats) are ignored.
+    #[prop_or_default]
+    pub is_repeatable: bool,
     /// Tooltip text.
     #[prop_or_default]
     pub title: Option<AttrValue>,
@@ -75,7 +78,7 @@ pub fn Button(props: &ButtonProps) -> Html {
             aria-pressed={props.pressed.map(|pressed| if pressed { "true" } else { "false" })}
             aria-label={props.icon_only.then(|| props.label.clone())}
             aria-keyshortcuts={props.shortcut.clone()}
-            data-testid={props.testid.clone()}>
+            data-repeatable={props.is_repeatable.then_some("")} data-testid={props.testid.clone()}>
             if let Some(name) = props.icon {
                 { icon(name) }
             }

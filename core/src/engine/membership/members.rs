@@ -83,7 +83,7 @@ impl<S: State> Engine<S> {
         let before = before.as_deref();
         let id = &after.id;
         self.broadcast.on_member_changed(&self.config.id, self.membership.list(), (before, &after), self.now);
-        self.saved_contacts.on_member_listed(&after);
+        self.check_contacts_against(&after);
         if let Some(address) = after.address.as_ref().filter(|_| after.has_retired()) {
             self.seeds.remove_unless_configured(address);
         }

@@ -64,25 +64,23 @@ impl Agent {
     }
 
     pub fn sync_view(&self, now: Instant) -> SyncView {
-        let mut view = SyncView::new(self.engine.sync_status(), now);
+        let mut view = SyncView::of_engine(&self.engine, now);
         view.held_by = self.guard.held_by().cloned();
-        view.refused = self.engine.refusing_seed().is_some();
-        view.refused_by = self.engine.refusing_seed().cloned();
-        // A node that is held back or refused has reached a node.
-        view.no_seed_reached = view.held_by.is_none() && !view.refused && self.engine.has_reached_no_seed();
-        view.may_lack_data =
-            view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
-        view.has_other_seed = self.engine.has_other_seed();
-        view.awaits_cluster = self.engine.awaits_cluster();
-        view.awaits_seed = self.engine.awaits_seed();
-        view.awaited_seeds = self.engine.awaited_seeds();
-        view.stall = self.engine.replication_stall().map(StallView::from);
+        if view.held_by.is_some() {
+            // The node has reached the cluster that holds it back.
+            view.no_seed_reached = false;
+            view.may_lack_data = false;
+        }
+        if self.fleet.is_leaf() {
+            view.misses_peers = !self.fleet.is_connected_leaf();
+        }
         if self.fleet.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
             view.awaits_hub = true;
-            view.no_seed_reached = !self.fleet.is_connected_leaf();
+            view.no_seed_reached = view.misses_peers;
         }
+        view.state_condition();
         view
     }
 
@@ -124,10 +122,8 @@ impl Agent {
             return;
         }
         self.next_wait_log_at = now + WAIT_LOG_INTERVAL;
-        let sync = self.sync_view(now);
-        if let Some(remedy) = sync.remedy() {
-            warn!(target: LOG_TARGET, node = %self.engine.id(), "the node is {sync}; {remedy}");
-        }
+        let statement = self.sync_view(now).condition().statement();
+        warn!(target: LOG_TARGET, node = %self.engine.id(), "the node is {statement}");
     }
 
     /// Logs the start and the end of a stall of replication, and keeps its incident.

@@ -108,10 +108,8 @@ impl Request for AcceptDataLoss {
 
     async fn run<S: Session>(self, session: S) -> Result<bool, Stopped> {
         let lacked_data = call(&session, accept_data_loss).await?;
-        if lacked_data {
-            // If this fails, the node merely waits again after a restart.
-            let _ = save_regardless(&session).await;
-        }
+        // If this fails, the node merely waits again after a restart.
+        let _ = save_regardless(&session).await;
         Ok(lacked_data)
     }
 }
@@ -122,6 +120,8 @@ fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
         agent.guard.identity.found(&agent.engine);
         agent.guard.announce_identity(&mut agent.engine, now);
         warn!(target: LOG_TARGET, node = %agent.engine.id(), "an operator accepted the loss of the missing data");
+    } else if agent.has_data() {
+        agent.engine.give_up_on_former_peers();
     }
     lacked_data
 }

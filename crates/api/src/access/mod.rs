@@ -6,4 +6,6 @@ mod token_id;
 
 pub use basic::basic_authorization;
 pub use scope::{InvalidScope, Scope};
-pub use token_id::{InvalidTokenId, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId, signed_token_id, validity_s};
+pub use token_id::{
+    InvalidTokenId, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId, claimed_role, signed_token_id, validity_s,
+};

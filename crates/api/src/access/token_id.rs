@@ -1,5 +1,6 @@
 //! Token IDs, which identify an access token without disclosing it.
 
+use crate::Role;
 use data_encoding::BASE64URL_NOPAD;
 use std::fmt;
 use std::str::FromStr;
@@ -42,6 +43,11 @@ impl FromStr for TokenId {
         let id = id.filter(|id| BASE64URL_NOPAD.decode(id.as_bytes()).is_ok_and(|id| id.len() == 8));
         id.map(|id| Self(id.into())).ok_or(InvalidTokenId)
     }
+}
+
+/// Returns the role that a token names. Only the node can verify it.
+pub fn claimed_role(token: &str) -> Option<Role> {
+    token.split('.').nth(2)?.parse().ok()
 }
 
 /// Returns the start and the end of a token's validity, in seconds since the Unix epoch. Only the node can verify them.

@@ -3,7 +3,8 @@
 //! The files are either read from a directory on each request, which uses no memory in between, or embedded
 //! in the binary (cargo feature `dashboard`). The build may provide precompressed variants, `NAME.br` and
 //! `NAME.gz`, in addition to or instead of a file. This module selects a variant, and decompresses it if the
-//! client accepts none. It never compresses. It also inserts the serving node's name into `index.html`.
+//! client accepts none. An embedded file gets its gzip copy on first use, because browsers request no Brotli over plain HTTP from
+//! another machine. The module also inserts the serving node's name into `index.html`.
 
 use super::content_type::content_type;
 use super::headers::{empty_response, escape_html, header_items, typed_response};
@@ -125,6 +126,13 @@ impl DashboardFiles {
             return None;
         }
         match self {
+            #[cfg(feature = "dashboard")]
+            Self::BuiltIn
+                if let Some(plain_name) =
+                    name.strip_suffix(".gz").filter(|plain| !plain.ends_with(".gz")) =>
+            {
+                gzip_built_in(plain_name)
+            }
             Self::BuiltIn => {
                 let file = BUILT_IN.iter().find(|(built_in, _)| *built_in == name);
                 file.map(|(_, content)| Bytes::from_static(content))
@@ -132,6 +140,26 @@ impl DashboardFiles {
             Self::Folder(folder) => read_within(folder, name).ok().map(Bytes::from),
         }
     }
+}
+
+/// Returns an embedded file, compressed with gzip.
+#[cfg(feature = "dashboard")]
+fn gzip_built_in(name: &str) -> Option<Bytes> {
+    use std::collections::BTreeMap;
+    use std::sync::{Mutex, PoisonError};
+
+    static COPIES: Mutex<BTreeMap<String, Bytes>> = Mutex::new(BTreeMap::new());
+    // The phones of a room arrive together, and wait here for one compression.
+    let mut copies = COPIES.lock().unwrap_or_else(PoisonError::into_inner);
+    if !copies.contains_key(name) {
+        let plain = DashboardFiles::BuiltIn.read_uncompressed(name)?;
+        let mut packed = Vec::new();
+        flate2::read::GzEncoder::new(&plain[..], flate2::Compression::default())
+            .read_to_end(&mut packed)
+            .ok()?;
+        copies.insert(name.to_owned(), packed.into());
+    }
+    copies.get(name).cloned()
 }
 
 /// Writes the embedded files, and their Brotli copies, to a new or empty directory. This function is internal, and can change

@@ -6,7 +6,6 @@ use crate::handle::NodeHandle;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, not_ready, problem};
 use crate::http::routes::{Routes, endpoint};
-use crate::read::hide_sync_details;
 use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -35,15 +34,14 @@ pub(in crate::http) async fn readyz(
         .call_agent(|agent, now| (agent.check_ready(), agent.check_complete(now), agent.sync_view(now)))
         .await?;
     if !permissions.can_see_store_size() {
-        hide_sync_details(&mut sync);
+        sync.hide_details();
     }
+    let statement = || format!("the node is {}", sync.condition().statement());
     let detail = match ready {
-        Err(_) if sync.awaits_seed || sync.refused || (!sync.ready && sync.state == SyncState::Syncing) => {
-            format!("the node is {sync}")
-        }
+        Err(_) if sync.state != SyncState::Synced => statement(),
         Err(reason) => reason.to_owned(),
         Ok(()) => match complete {
-            Err(NotComplete::LacksData) if wants_complete => format!("the node is {sync}"),
+            Err(NotComplete::LacksData) if wants_complete => statement(),
             Err(reason) if wants_complete => reason.to_string(),
             _ => return Ok("ready\n"),
         },
@@ -51,7 +49,7 @@ pub(in crate::http) async fn readyz(
     Err(not_ready(detail, Box::new(sync)))
 }
 
-/// Marks a node as synced that is incomplete or waits for a seed.
+/// Marks a node as synced that is incomplete or waits for a seed. A synced node gives up on the peers from before its restart.
 ///
 /// Use this only for a new cluster, or if every node that had the missing data is permanently lost. It affects this node only.
 #[utoipa::path(post, path = "/sync/accept-loss", tag = "cluster", responses(
@@ -62,8 +60,7 @@ async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, F
     node.request(AcceptDataLoss).await?;
     let sync = node.call_agent(|agent, now| agent.sync_view(now)).await?;
     if sync.state != SyncState::Synced {
-        let remedy = sync.remedy().filter(|_| sync.refused).unwrap_or("retry once its state is `incomplete`");
-        let detail = format!("cannot accept a loss while the node is {sync}; {remedy}");
+        let detail = format!("cannot accept a loss while the node is {}", sync.condition().statement());
         return Err(problem(StatusCode::CONFLICT, "syncing", "Sync in progress", detail));
     }
     Ok(Json(sync))

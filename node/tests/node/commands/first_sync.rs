@@ -121,7 +121,7 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
         &request(&node, "POST", "/api/v1/sync/accept-loss", &[], "").await,
         409,
         "syncing",
-        "retry once",
+        "cannot accept a loss while the node is syncing",
     );
 
     for path in ["/healthz", "/api/v1/status", "/api/v1/keys/k00", "/api/v1/members"] {
@@ -221,7 +221,7 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
         });
     });
     block_in_place(|| {
-        assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
+        assert!(succeeds(&["status", "--url", &url]).contains("condition incomplete (data is missing"));
         fails(&["backup", "--url", &url], 1, &["the node is incomplete", "--force"]);
         fails(&["restore", &backup, "--url", &url], 1, &["the node is incomplete", "--force"]);
         assert!((1..KEYS).contains(&succeeds(&["backup", "--force", "--url", &url]).lines().count()));
@@ -229,7 +229,7 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
             succeeds(&["del", "--prefix", "k00", "--yes", "--force", "--url", &url]).starts_with("1 key")
         );
         succeeds(&["restore", &backup, "--force", "--dry-run", "--url", &url]);
-        assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
+        assert!(succeeds(&["status", "--url", &url]).contains("condition incomplete (data is missing"));
         assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 key written"));
     });
     assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
@@ -244,6 +244,10 @@ fn revocations_are_exported_and_restored_by_an_admin() {
     let backup = write_file("revocations", &succeeds(&["backup", "--url", &old.url]));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);
+    let keys = write_file("preview", COUNTER_BACKUP);
+    let preview =
+        super::output(&["restore", &keys, "--dry-run", "--url", &new.url, "--token", &token(Role::Read)]);
+    assert!(super::text(&preview.stderr).contains("the role read cannot write"), "{preview:?}");
     fails(
         &["restore", &backup, "--url", &new.url, "--token", &token(Role::Write)],
         1,

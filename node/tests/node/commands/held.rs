@@ -262,7 +262,7 @@ fn old_node_with_the_name_of_a_member_is_reported_on_both_sides() {
     let flags = ["--adopt-data", "--join", &rebuild.rebuilt.url];
     let old = Process::start_with_data("a", "127.0.0.1:0", &rebuild.directory.join("c"), &flags);
     wait_for_held_nodes(&rebuild.rebuilt, &["a"]);
-    wait_for_status(&old, "synced (held back by a)");
+    wait_for_status(&old, "condition held back (its data is older than a restore in the cluster of a)");
     wait_for_status(&old, "a is held back");
     wait_for_status(&rebuild.rebuilt, old.url.trim_start_matches("http://"));
 }

@@ -44,7 +44,11 @@ fn node_whose_seed_is_down_reports_nothing_as_absent() {
     }
     assert_eq!(fixture.run("rumormill get own"), "1\n");
     fixture.run("rumormill service add shop --port 80; rumormill service remove shop");
-    assert!(fixture.run("rumormill status").contains(&format!("is waiting for ws://{peer_address}")));
+    assert!(
+        fixture.run("rumormill status").contains(&format!(
+            "condition waiting (it has never synchronised, and needs ws://{peer_address}"
+        ))
+    );
     assert!(probe(&fixture.node, "/readyz").starts_with("HTTP/1.1 503"));
     fixture.node.logged("has never synchronised").expect("the wait is logged");
     assert_eq!(fixture.read("users"), "previous");

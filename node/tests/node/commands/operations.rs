@@ -171,7 +171,7 @@ fn node_with_unreachable_seeds_becomes_ready_on_request() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
     let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("a response");
     assert_eq!(status, 503, "{answer}");
-    assert!(answer.contains("is waiting for ws://127.0.0.1:9"), "{answer}");
+    assert!(answer.contains("is waiting (it has never synchronised, and needs ws://127.0.0.1:9"), "{answer}");
     assert_eq!(code(&node.url, "POST", "/api/v1/sync/accept-loss", ""), Some(200));
     assert_eq!(code(&node.url, "GET", "/readyz?complete", ""), Some(200));
 }

@@ -142,9 +142,9 @@ fn node_without_data_serves_no_keys_until_it_has_reached_a_hub() {
     let arguments = ["--outbound-only", "--join", &format!("http://{hub_address}")];
     let edge = Process::start("edge", "127.0.0.1:0", &arguments);
     let status = succeeds(&["status", "--url", &edge.url]);
-    assert!(status.starts_with("incident  unknown: the node has not reached another member"), "{status}");
+    assert!(status.starts_with("incident  unknown") && status.contains("\ncondition waiting ("), "{status}");
     // The command waits for longer than an ordinary node takes to conclude that it is alone.
-    fails(&["backup", "--url", &edge.url], 1, &["starting"]);
+    fails(&["backup", "--url", &edge.url], 1, &["the node is waiting"]);
 
     let hub = Process::start("hub", &hub_address, &[]);
     hub.request(&["set", "colour", "blue"]);

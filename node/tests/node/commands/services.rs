@@ -128,7 +128,7 @@ fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let fixture =
         Fixture::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
-    fixture.fails("rumormill owners x", 1, "the node is starting (it has never synchronised");
+    fixture.fails("rumormill owners x", 1, "the node is waiting (it has never synchronised");
 }
 
 #[test]

@@ -109,3 +109,51 @@ async fn grid_compares_the_strategies_and_opens_a_result() {
     browser.text(&by_testid("experiment-command"), |text| text.contains("--nodes 12")).await;
     browser.assert_quiet_console().await;
 }
+
+#[tokio::test]
+async fn texts_of_an_experiment_describe_its_own_measure() {
+    let (browser, server) = lab().await;
+    let open = async |query: &str, runs| {
+        browser.open(&format!("{}#/experiments?{query}", server.url())).await;
+        wait_for_runs(&browser, runs).await;
+    };
+    // The link ends a sentence.
+    open("latency=0.5ms,10ms&nodes=8&runs=1.", 2).await;
+    let command = browser.text(&by_testid("experiment-command"), |text| text.contains("--latency")).await;
+    let output = settings::node_binary()
+        .args(command.split_whitespace().skip(1))
+        .output()
+        .expect("failed to run the binary");
+    assert!(output.status.success(), "{command}: {output:?}");
+
+    open("measure=messages&limiter=unlimited,bucket:4:2&nodes=12&latency=200ms&fault=crashes&runs=2", 4)
+        .await;
+    let answer = browser.text(".experiments-answer", |text| !text.is_empty()).await;
+    assert!(!answer.contains("never reached all nodes"), "{answer}");
+
+    open("measure=rounds&nodes=8,16&strategy=random&mode=push&runs=3", 6).await;
+    browser.text(&by_testid("experiment-notes"), |text| text.contains("The engine can do so sooner")).await;
+
+    open("measure=detection&nodes=6,8&failed=20%25&runs=1", 2).await;
+    click(&browser, "plot-dot-0").await;
+    browser.slow_text(&visible("lab-result"), |text| text.contains("its detection time was")).await;
+}
+
+#[tokio::test]
+async fn question_can_be_reopened_and_each_of_its_points_can_be_hovered() {
+    let (browser, server) = lab().await;
+    browser.open(&format!("{}#/experiments?question=tree", server.url())).await;
+    browser.text(&by_testid("experiment-command"), |text| !text.is_empty()).await;
+    set(&browser, "experiment-runs", "").await;
+    browser.text(&by_testid("experiment-refused"), |text| text.contains("Invalid question")).await;
+    click(&browser, "question-tree").await;
+    browser.text(&by_testid("experiment-command"), |text| text.contains("--warm-up")).await;
+
+    set(&browser, "experiment-runs", "1").await;
+    wait_for_runs(&browser, 15).await;
+    let covered = "return [...document.querySelectorAll('.plot-dot')].filter((dot) => {
+        const box = dot.getBoundingClientRect();
+        return [0.2, 0.5, 0.8].every((part) => document.elementFromPoint(box.x + box.width * part, box.y + box.height / 2) !== dot);
+    }).map((dot) => dot.dataset.testid)";
+    assert_eq!(browser.script(covered, vec![]).await, json!([]));
+}

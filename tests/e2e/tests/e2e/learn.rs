@@ -175,17 +175,41 @@ async fn article_scrolls_by_keyboard_and_prints_whole() {
 }
 
 #[tokio::test]
-async fn printed_figures_show_their_results_without_having_played() {
-    let (browser, _server) = open("#/learn", Viewport::DESKTOP).await;
+async fn printed_figures_show_their_results_in_the_light_theme_without_having_played() {
+    let (browser, _server) = open("#/learn", Viewport::DESKTOP.dark()).await;
     browser.text(&by_testid("figure-bucket"), |text| text.contains("0 writes")).await;
     // Yew postpones a rendering after 16 ms, which a loaded machine can need for any step.
     let record = "const now = Date.now();
         Date.now = () => now;
+        addEventListener('beforeprint', () => queueMicrotask(() => {
+            const canvas = document.querySelector('[data-testid=figure-health] canvas');
+            const pixels = new Uint32Array(canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.buffer);
+            window.hasDarkText = pixels.includes(0xff1a1512);
+        }));
         addEventListener('afterprint', () => window.printed = document.querySelector('[data-testid=figure-bucket]').textContent)";
     browser.script(record, vec![]).await;
     browser.devtools("Page.printToPDF", json!({})).await;
     let printed = browser.script("return window.printed", vec![]).await;
     assert!(printed.as_str().is_some_and(|text| text.contains("9 writes")), "{printed}");
+    assert_eq!(browser.script("return window.hasDarkText", vec![]).await, true);
+}
+
+#[tokio::test]
+async fn failure_is_first_suspected_by_a_running_peer() {
+    let (browser, _server) =
+        open("#/learn?section=health", Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    wait_for_result(&browser, "health", "5 of 5 peers say “down”").await;
+    tab_to(&browser, "stage-canvas").await;
+    // Crashes Node 2, brings back Node 1, and crashes it again.
+    for key in [HOME, RIGHT, ENTER, ENTER, HOME, ENTER, ENTER, ENTER, ENTER] {
+        press(&browser, key).await;
+    }
+    wait_for_result(&browser, "health", "4 of 4 peers say “down”").await;
+    browser
+        .text(&in_figure("health", &by_testid("stage-detail")), |text| {
+            text.starts_with("Node 1 was first suspected after")
+        })
+        .await;
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 mod audience;
 mod causes;
+mod conditions;
 mod deployments;
 mod editor;
 mod export;
@@ -404,10 +405,13 @@ async fn unreplicated_write_is_reported_as_lost_after_crash() {
     wait_for_members(&browser, "down", 1).await;
     set_in_page(&browser, "only-here", "yes").await;
     wait_for_value(&browser, "only-here", "yes").await;
+    set_in_page(&browser, "db_password", "s3cr3t").await;
+    wait_for_outcome(&browser, "done", "••••••").await;
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;
-    wait_for_text(&browser, "live-lost-writes", &["n2 is missing writes from n1", "“only-here” = yes"]).await;
+    let parts = ["n2 is missing writes from n1", "“only-here” = yes", "“db_password” = ••••••"];
+    wait_for_text(&browser, "live-lost-writes", &parts).await;
     assert_eq!(cluster.get(1, "keys/only-here").await, None);
     with_axe(&browser).await;
     check(&browser, "live-lost-writes").await;

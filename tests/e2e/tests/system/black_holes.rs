@@ -142,7 +142,7 @@ pub(crate) fn replication_that_no_segment_size_repairs_is_reported() {
         stale.run("rumormill status").contains("Replication to web03 is stalled").then_some(())
     });
     for (script, part) in [
-        ("rumormill status", "behind (the writes from"),
+        ("rumormill status", "cut off (the writes from"),
         ("cat log", "check the MTU"),
         (complete, "exit status: 22"),
         ("curl -fs localhost:7700/readyz", SUCCESS),

@@ -130,7 +130,7 @@ fn phone(look: Look, at: Point, radius: f32) -> Layer {
 fn connections(scene: &Scene, ring: &Ring) -> Layer {
     let mut lines = Vec::new();
     for (index, node) in scene.nodes.iter().enumerate() {
-        if let Device::Phone { host: Some(host) } = node.device {
+        if let Device::Phone { host } = node.device {
             let curve = Curve::new(ring, index, host);
             lines.push(Segment::new(curve.start, curve.end));
         }

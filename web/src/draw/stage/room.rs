@@ -13,9 +13,6 @@ const NAME_CHARS: f32 = 5.0;
 /// The height below which names are not reduced to make them all fit, in pixels.
 const LEGIBLE_FONT: f32 = 12.0;
 
-/// Maximum number of places on the outer ring with which each server gets a sector of its own.
-const SECTOR_PLACES_MAX: usize = 30;
-
 impl Ring {
     pub(super) fn place_room(&mut self, nodes: &[StageNode]) {
         let server_count = nodes.iter().take_while(|node| node.device == Device::Server).count();
@@ -46,7 +43,7 @@ impl Ring {
     fn place_rings(&mut self, outer_radius: f32, nodes: &[StageNode], server_count: usize) {
         let phones = &nodes[server_count..];
         let server_step = TAU / server_count.max(1) as f32;
-        let (phone_step, angles) = phone_angles(phones, server_count, server_step);
+        let (phone_step, angles) = phone_angles(phones, server_step);
         self.phone_radius = (phone_step * outer_radius * 0.38).min(outer_radius * 0.08);
         self.radius = outer_radius - self.phone_radius;
         let inner_radius = if server_count == 1 { 0.0 } else { self.radius * INNER_RADIUS };
@@ -60,29 +57,19 @@ impl Ring {
     }
 }
 
-/// Returns the least angle between two phones, and the angle of each. The phones are ordered by their hosts.
-fn phone_angles(phones: &[StageNode], server_count: usize, server_step: f32) -> (f32, Vec<f32>) {
-    let host_of = |phone: &StageNode| if let Device::Phone { host } = phone.device { host } else { None };
-    let groups = || phones.chunk_by(|a, b| a.device == b.device);
-    let place_count = groups().map(<[StageNode]>::len).max().unwrap_or(1) * server_count;
-    // Within its host's sector, a phone is on the right side of a split.
-    if (1..=SECTOR_PLACES_MAX).contains(&place_count) && phones.iter().all(|phone| host_of(phone).is_some()) {
-        let step = TAU / place_count as f32;
-        let angles_of = |group: &[StageNode]| {
-            let first =
-                host_of(&group[0]).unwrap_or(0) as f32 * server_step - (group.len() - 1) as f32 * step / 2.0;
-            (0..group.len()).map(move |index| first + index as f32 * step)
-        };
-        return (step, groups().flat_map(angles_of).collect());
+/// Returns the least angle between two phones, and the angle of each. The phones are ordered by their hosts. Within its host's
+/// sector, a phone is on the right side of a split.
+fn phone_angles(phones: &[StageNode], server_step: f32) -> (f32, Vec<f32>) {
+    let mut least_step = server_step;
+    let mut angles = Vec::new();
+    for group in phones.chunk_by(|a, b| a.device == b.device) {
+        let Device::Phone { host } = group[0].device else { continue };
+        let step = server_step / group.len() as f32;
+        let sector_start = (host as f32 - 0.5) * server_step;
+        angles.extend((0..group.len()).map(|index| sector_start + (index as f32 + 0.5) * step));
+        least_step = least_step.min(step);
     }
-    // Turning an even ring by the mean difference brings the phones close to their hosts.
-    let step = TAU / phones.len().max(1) as f32;
-    let differences = phones
-        .iter()
-        .enumerate()
-        .filter_map(|(index, phone)| Some(host_of(phone)? as f32 * server_step - index as f32 * step));
-    let turn = differences.sum::<f32>() / phones.len().max(1) as f32;
-    (step, (0..phones.len()).map(|index| index as f32 * step + turn).collect())
+    (least_step, angles)
 }
 
 #[cfg(test)]
@@ -93,12 +80,14 @@ mod tests {
     use rumormill_api::room::PhoneNumber;
 
     #[test]
-    fn few_phones_are_in_the_sectors_of_their_hosts() {
-        let hosts = [0, 0, 1, 3];
-        let phones = hosts
-            .map(|host| StageNode { device: Device::Phone { host: Some(host) }, ..StageNode::default() });
+    fn phones_are_in_the_sectors_of_their_hosts() {
+        let hosts = [vec![0; 40], vec![1, 3]].concat();
+        let phones: Vec<StageNode> = hosts
+            .iter()
+            .map(|&host| StageNode { device: Device::Phone { host }, ..StageNode::default() })
+            .collect();
         let server_step = TAU / 5.0;
-        let (_, angles) = phone_angles(&phones, 5, server_step);
+        let (_, angles) = phone_angles(&phones, server_step);
         assert_eq!(
             angles.iter().map(|angle| (angle / server_step).round() as usize).collect::<Vec<_>>(),
             hosts
@@ -111,7 +100,7 @@ mod tests {
             for phone_count in [1, 2, 12, 30, 47, 60] {
                 let phone = |number: u16| StageNode {
                     name: PhoneNumber(number).name(),
-                    device: Device::Phone { host: Some(usize::from(number * 5 / phone_count)) },
+                    device: Device::Phone { host: usize::from(number * 5 / phone_count) },
                     ..StageNode::default()
                 };
                 let mut nodes = vec![StageNode::default(); 5];

@@ -47,7 +47,7 @@ pub enum Device {
     #[default]
     Server,
     /// A phone in a room, and the server to which it is connected.
-    Phone { host: Option<usize> },
+    Phone { host: usize },
 }
 
 /// Where the nodes are.

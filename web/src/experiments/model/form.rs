@@ -5,7 +5,7 @@
 use super::questions::{self, QUESTIONS};
 use super::words::proposed_values;
 use crate::packed::unpack;
-use crate::route::{decode, value};
+use crate::route::{decode, value, without_punctuation};
 use rumormill_sim::experiment::{Conditions, Measure, Setting};
 
 /// Maximum size of the cluster in a link of 0.7.0's Compare page, in bytes before compression.
@@ -45,6 +45,7 @@ impl Default for Form {
 impl Form {
     /// Reads a link's query. The values are checked later, so that the user can correct them in the form.
     pub fn parse(query: &str) -> Result<Self, String> {
+        let query = without_punctuation(query);
         if let Some(packed) = value(query, "setup") {
             let query = unpack(packed, SETUP_BYTES_MAX).as_ref().and_then(questions::strategies_for);
             return Self::parse(&query.ok_or("Its cluster is damaged or invalid.")?);

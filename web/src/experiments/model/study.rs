@@ -2,7 +2,7 @@
 
 use super::form::Form;
 use super::words;
-use crate::format::{group, nodes};
+use crate::format::{capitalized, group, nodes};
 use crate::handoff::Handoff;
 use crate::protocol::{Operation, Point, TimedOperation};
 use crate::setup::{ORDINARY_NODES_MAX, Setup};
@@ -36,10 +36,7 @@ pub struct Refusal {
 
 impl<T: ToString> From<T> for Refusal {
     fn from(reason: T) -> Self {
-        let reason = reason.to_string();
-        let mut letters = reason.chars();
-        let first: String = letters.next().into_iter().flat_map(char::to_uppercase).collect();
-        Self { reason: format!("{first}{}.", letters.as_str()), command: None }
+        Self { reason: capitalized(&reason.to_string()) + ".", command: None }
     }
 }
 

@@ -60,7 +60,7 @@ pub fn short_value(setting: Setting, conditions: &Conditions) -> String {
 pub fn value(setting: Setting, conditions: &Conditions) -> String {
     let short = short_value(setting, conditions);
     match setting {
-        Setting::Strategy | Setting::Mode | Setting::Fault => short,
+        Setting::Strategy | Setting::Mode | Setting::Fault | Setting::Limiter => short,
         Setting::Nodes => crate::format::nodes(conditions.nodes),
         Setting::Loss => format!("{short} loss"),
         Setting::Failed => format!("{short} failed"),

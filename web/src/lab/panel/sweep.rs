@@ -71,6 +71,11 @@ impl Component for Sweep {
         true
     }
 
+    fn destroy(&mut self, ctx: &Context<Self>) {
+        // The band must not outlive the words that explain it.
+        ctx.props().on_band.emit(None);
+    }
+
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
             Msg::Start => self.measure(ctx, ctx.props().write.clone()),

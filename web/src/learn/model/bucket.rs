@@ -4,7 +4,7 @@ use super::chapter::{Chapter, Experiment};
 use super::run::{Rules, Run, after, color_of_writes, node_name};
 use super::spread::trail;
 use crate::draw::shapes::Color;
-use crate::draw::stage::{Dot, LegendItem, Look, Scene, Tokens};
+use crate::draw::stage::{Arrangement, Dot, LegendItem, Look, Scene, Tokens};
 use crate::format::counted;
 use rumormill_api::demo::gossip::Topic;
 use rumormill_core::config::INTERVAL_MAX;
@@ -122,6 +122,7 @@ fn sent_writes_as_dots(writer: u32, sizes: &[u32]) -> Vec<Dot> {
 }
 
 fn describe(run: &Run, scene: &mut Scene) {
+    scene.arrangement = Arrangement::NamedRing;
     let LimiterConfig::Bucket { capacity, .. } = run.sim.scenario().tuning.limiter else {
         unreachable!("the experiment has a bucket")
     };
@@ -147,7 +148,8 @@ fn describe(run: &Run, scene: &mut Scene) {
     ];
     let writer = run.sim.latest().map_or(0, |write| write.node);
     let sizes: Vec<u32> = sent(run, writer).map(|flight| flight.writes).collect();
-    if run.is_at_rest() {
+    // On a phone, more dots would touch.
+    if run.is_at_rest() && sizes.iter().map(|size| size + 1).sum::<u32>() <= 2 * BURST_SIZE {
         scene.dots = sent_writes_as_dots(writer, &sizes);
         scene.legend[1] =
             LegendItem::new(Look::Filled(Color::Token), "a write; adjacent ones shared a message");

@@ -124,7 +124,7 @@ fn describe(run: &Run, scene: &mut Scene) {
     let holders = |wanted| run.running_nodes().filter(|node| value(run, *node) == Some(wanted)).count();
     let running_count = run.running_nodes().count();
     scene.headline = match VALUES.into_iter().find(|value| holders(value) == running_count) {
-        Some(value) => format!("All nodes have “{value}”"),
+        Some(value) => format!("{} have “{value}”", run.all_nodes()),
         None => format!("Tea: {}, coffee: {}", holders(VALUES[0]), holders(VALUES[1])),
     };
     let network = if run.sim.has_cuts() { " The network is split." } else { "" };

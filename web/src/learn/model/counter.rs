@@ -102,7 +102,7 @@ fn describe(run: &Run, scene: &mut Scene) {
     }
     let sums: Vec<String> = sums.iter().map(i64::to_string).collect();
     scene.headline = match sums.as_slice() {
-        [sum] => format!("All nodes count {sum}"),
+        [sum] => format!("{} count {sum}", run.all_nodes()),
         _ => format!("Nodes count {}", listed(&sums.iter().map(String::as_str).collect::<Vec<_>>())),
     };
     let network = if run.sim.has_cuts() { " The network is split." } else { "" };

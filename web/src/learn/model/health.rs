@@ -4,7 +4,7 @@ use super::chapter::{Chapter, Experiment};
 use super::run::{Failure, LATENCY, Rules, Run, Step, after, crash, node_name};
 use super::spread::{time, trail};
 use crate::draw::shapes::Color;
-use crate::draw::stage::{LegendItem, Look, Scene};
+use crate::draw::stage::{Arrangement, LegendItem, Look, Scene};
 use rumormill_api::demo::gossip::Topic;
 use rumormill_core::{Instant, MessageKind, Status, Tuning};
 use rumormill_sim::{Act, InFlight};
@@ -67,6 +67,7 @@ fn color_of(_: &Run, flight: &InFlight) -> Option<Color> {
 }
 
 fn describe(run: &Run, scene: &mut Scene) {
+    scene.arrangement = Arrangement::NamedRing;
     scene.legend = vec![
         LegendItem::new(Look::Hollow, "a peer, with its opinion"),
         LegendItem::new(Look::Filled(Color::Suspect), "a status update, or a request to probe"),
@@ -175,6 +176,16 @@ mod tests {
         run.act(NodeAction::Crash, 3);
         run.advance(50.0);
         assert_eq!(run.scene().detail, "No peer has noticed the failure of Node 4 yet.");
+    }
+
+    #[test]
+    fn opinion_of_a_crashed_peer_is_no_suspicion() {
+        let mut run = (CHAPTER.experiments[0].start)(1);
+        for (action, node) in [(NodeAction::Crash, 1), (NodeAction::Revive, 0), (NodeAction::Crash, 0)] {
+            run.finish();
+            run.act(action, node);
+        }
+        assert_eq!(run.scene().detail, "No peer has noticed the failure of Node 1 yet.");
     }
 
     #[test]

@@ -145,7 +145,7 @@ impl Run {
         let id = self.sim.node(node).id;
         let suspects =
             |peer| matches!(self.engine(peer).members().status(id), Some(Status::Suspect | Status::Down));
-        if (0..self.sim.nodes()).any(suspects) {
+        if self.running_nodes().any(suspects) {
             self.latest_failure = Some(Failure { suspected_at: Some(self.sim.now()), ..failure });
         }
     }
@@ -210,6 +210,15 @@ impl Run {
 
     pub(super) fn running_nodes(&self) -> impl Iterator<Item = u32> {
         (0..self.sim.nodes()).filter(|node| self.is_running(*node))
+    }
+
+    /// Returns the subject of a claim that leaves the crashed nodes out.
+    pub(super) fn all_nodes(&self) -> &'static str {
+        if self.running_nodes().count() < self.sim.nodes() as usize {
+            "All running nodes"
+        } else {
+            "All nodes"
+        }
     }
 
     pub(super) fn engine(&self, node: u32) -> &Engine<Store> {

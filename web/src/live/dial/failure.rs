@@ -2,8 +2,11 @@
 //! no I/O.
 
 use crate::address::NodeAddress;
-use rumormill_api::OBSERVE_SUBPROTOCOL;
+use crate::format::capitalized;
+use rumormill_api::{OBSERVE_SUBPROTOCOL, SyncView};
 use rumormill_core::CloseCode;
+use rumormill_core::engine::SyncState;
+use serde::Deserialize;
 
 /// Maximum number of characters quoted from an unrecognised response.
 const QUOTE_CHARS_MAX: usize = 60;
@@ -17,6 +20,13 @@ pub struct Challenge {
     pub rejection: Option<String>,
     /// Whether only the application that runs the node can create a credential.
     pub needs_link: bool,
+}
+
+/// A failure in a node's own words.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Statement {
+    title: String,
+    text: String,
 }
 
 /// The result of probing an address over HTTP after its WebSocket failed to open.
@@ -33,6 +43,8 @@ pub enum Probe {
         status: u16,
         detail: Option<String>,
     },
+    /// A node has stated why it serves no dashboard here.
+    Stated(Statement),
     /// A node with this name and version responded.
     Node {
         name: String,
@@ -48,7 +60,24 @@ impl Probe {
         let fields = serde_json::from_str::<serde_json::Value>(body).unwrap_or_default();
         let field = |name: &str| fields.get(name).and_then(serde_json::Value::as_str).map(str::to_owned);
         if let (Some(name), Some(version)) = (field("node"), field("version")) {
-            return Self::Node { name, version };
+            return match SyncView::deserialize(&fields["sync"]) {
+                // Only the status is exempt from the wait.
+                Ok(sync) if has_credential && sync.state != SyncState::Synced => {
+                    let condition = sync.condition();
+                    let text = format!(
+                        "The node is {}. Until it has its cluster’s revocations, it accepts no token, but only a new link from \
+                         `rumormill dashboard`.",
+                        condition.statement()
+                    );
+                    Self::Stated(Statement { title: format!("{name} is {}", condition.kind), text })
+                }
+                _ => Self::Node { name, version },
+            };
+        }
+        if let (Some("/problems/room"), Some(title), Some(detail)) =
+            (field("type").as_deref(), field("title"), field("detail"))
+        {
+            return Self::Stated(Statement { title, text: capitalized(&detail) + "." });
         }
         if let Some("/problems/no-token" | "/problems/role") = field("type").as_deref() {
             let rejection = match (status, field("reason").as_deref()) {
@@ -128,6 +157,8 @@ pub enum Failure {
     SignIn(Challenge),
     /// The server denied access, with the HTTP status and its explanation.
     Denied { status: u16, detail: Option<String> },
+    /// A node has stated why it serves no dashboard here.
+    Stated(Statement),
     /// A node responds over HTTP, but its WebSocket failed to open.
     NoWebSocket { node: String, version: String },
     /// The node sent a message that the dashboard cannot decode.
@@ -153,18 +184,20 @@ impl Failure {
             Probe::OtherServer(response) => Self::OtherServer(response),
             Probe::SignIn(challenge) => Self::SignIn(challenge),
             Probe::Denied { status, detail } => Self::Denied { status, detail },
+            Probe::Stated(statement) => Self::Stated(statement),
             Probe::Node { name, version } => Self::NoWebSocket { node: name, version },
         }
     }
 
     /// Returns a short title for the failure.
-    pub fn title(&self) -> &'static str {
+    pub fn title(&self) -> &str {
         match self {
             Self::Unreachable => "Connection failed",
             Self::OriginNotAllowed => "Origin not allowed",
             Self::OtherServer(_) => "Not a Rumormill node",
             Self::SignIn(_) => "Sign-in required",
             Self::Denied { .. } => "Access denied",
+            Self::Stated(statement) => &statement.title,
             Self::NoWebSocket { .. } => "WebSocket rejected",
             Self::Malformed { .. } => "Incompatible version",
             Self::Blocked { .. } => "Blocked by the browser",
@@ -208,6 +241,7 @@ impl Failure {
                     detail.as_deref().unwrap_or("if a proxy is in front of the node, sign in there first");
                 format!("The server at {label} denied access (HTTP {status}): {detail}.")
             }
+            Self::Stated(statement) => statement.text.clone(),
             Self::NoWebSocket { node, version } => format!(
                 "Node {node} at {label} (version {version}) responds over HTTP, but rejected the WebSocket \
                  ({OBSERVE_SUBPROTOCOL}). Check that any proxy forwards WebSockets, or open the node’s own dashboard."

@@ -3,6 +3,7 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use rumormill_api::Role;
+use rumormill_api::access::claimed_role;
 
 const TOKEN_PREFIX: &str = "rmt1.";
 const CODE_PREFIX: &str = "rmc1.";
@@ -58,7 +59,7 @@ impl Claims {
             _ => (String::new(), ""),
         };
         let prefixes = prefixes.split('~').filter(|prefix| !prefix.is_empty()).filter_map(decode).collect();
-        Some(Self { role: fields.get(1)?.parse().ok()?, name, prefixes })
+        Some(Self { role: claimed_role(token)?, name, prefixes })
     }
 }
 

@@ -7,7 +7,7 @@ use crate::live::model::labels;
 use crate::live::model::link::Link;
 use crate::live::model::values::value_from;
 use crate::live::msg::{Modal, Msg};
-use crate::live::panel::cells::preview;
+use crate::live::panel::cells::{preview, write_warning};
 use crate::live::panel::confirm::irreversible_notice;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::live::session::clock_ms;
@@ -89,8 +89,12 @@ fn WriteDialog(WriteDialogProps { screen, onclose }: &WriteDialogProps) -> Html 
         on.emit(Msg::Write((command.clone(), ttl_ms)));
     });
     let current = view.entries_of(&target).next();
-    let (label, kind) =
-        if current.is_some() { ("Replace", ButtonKind::Danger) } else { ("Write", ButtonKind::Primary) };
+    let mismatch = draft.kind_mismatch(&view);
+    let (label, kind) = if current.is_some() && mismatch.is_none() {
+        ("Replace", ButtonKind::Danger)
+    } else {
+        ("Write", ButtonKind::Primary)
+    };
     html! {
         <Dialog title="Write a value to all nodes" testid="gossip-dialog" onclose={onclose.clone()}>
             <TextField label="Key" id="gossip-write-key" value={(*key).clone()} oninput={edit(&key)} />
@@ -100,8 +104,10 @@ fn WriteDialog(WriteDialogProps { screen, onclose }: &WriteDialogProps) -> Html 
             }
             { for view.register(&target).and_then(labels::missing_history).map(irreversible_notice) }
             if let Some(ttl_ms) = ttl_ms { <p>{ format!("The new value keeps the TTL, and expires in {}.", age(ttl_ms)) }</p> }
+            if let Some(mismatch) = &mismatch { <p class="field-error" role="alert">{ mismatch }</p> }
+            { write_warning(screen) }
             <div class="buttons">
-                <Button {label} {kind} disabled={target.is_empty() || !screen.can_write} testid="gossip-send" {onclick} />
+                <Button {label} {kind} disabled={target.is_empty() || mismatch.is_some() || !screen.can_write} testid="gossip-send" {onclick} />
                 <Button label="Cancel" testid="gossip-cancel" onclick={onclose.clone()} />
             </div>
         </Dialog>

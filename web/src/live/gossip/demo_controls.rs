@@ -67,7 +67,8 @@ pub(super) fn fault_controls(screen: &Screen, topic: Option<Topic>) -> Html {
     } else {
         quiet("Heal the network", Action::Heal)
     };
-    let reset_label = if demo.far_side.is_empty() { "Restart all" } else { "Restart and heal" };
+    let reset_label =
+        if demo.far_side.is_empty() { "Restart all and reset" } else { "Restart, heal and reset" };
     html! { <>{ network }if !demo.stopped.is_empty() { { quiet(reset_label, Action::Reset) } }</> }
 }
 
@@ -91,5 +92,5 @@ fn button(
 ) -> Html {
     // On a phone, the buttons are below the stage.
     let onclick = request(screen, action, arguments).reform(|()| page::to_top());
-    html! { <Button label={label.to_owned()} {kind} idle={!can_direct(screen)} testid={format!("gossip-{}", action.id())} {onclick} /> }
+    html! { <Button label={label.to_owned()} {kind} idle={!can_direct(screen)} is_repeatable={action == Action::Count} testid={format!("gossip-{}", action.id())} {onclick} /> }
 }

@@ -41,7 +41,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let on_strategy = Callback::from(move |selected| set_strategy.set(selected));
     let is_in_one_process = matches!(view.demo_kind(), Some(DemoKind::Shop | DemoKind::InProcess));
     let demo = view.queries.gossip.demo.as_ref();
-    let failure = demo.and_then(describe_failure);
+    let failure = demo.and_then(|demo| describe_failure(demo, shown?));
     let has_room = demo.is_some_and(|demo| demo.has_room);
     let topics = Topic::ALL.into_iter().filter(|topic| has_room || *topic != Topic::Room);
     let item = |topic: Topic| {

@@ -32,8 +32,10 @@ pub fn token() -> Option<String> {
 #[derive(Debug)]
 pub struct Room {
     tab: BrowserNode,
-    /// Assigned by the room in response to the first report.
+    /// The room's response to the first report.
     number: Option<PhoneNumber>,
+    /// See [`PhoneReport::start`].
+    start: u32,
     refusal: Option<Refusal>,
     /// The latest report that was sent, unless it must be repeated.
     sent_report: Option<PhoneReport>,
@@ -83,6 +85,7 @@ impl Component for Room {
         let mut room = Self {
             tab: BrowserNode::new(ctx.link().callback(Msg::Tab)),
             number: None,
+            start: 0,
             refusal: None,
             sent_report: None,
             sent_ms: 0.0,
@@ -193,10 +196,10 @@ impl Room {
             return;
         }
         if !self.needs_seat {
-            let Some((badge, host)) = self.tab.badge().map(str::to_owned).zip(self.host().cloned()) else {
+            let Some((badge, host)) = self.tab.badge().zip(self.host().cloned()) else {
                 return;
             };
-            let report = PhoneReport { host, arrival: self.arrival().cloned() };
+            let report = PhoneReport { host, start: self.start, arrival: self.arrival().cloned() };
             if self.sent_report.as_ref() == Some(&report)
                 && now_ms() < self.sent_ms + REPORT_INTERVAL_MS as f64
             {
@@ -209,8 +212,10 @@ impl Room {
                 Msg::Reported(http::request("POST", &route("report"), Some(&badge), Some(&body)).await)
             });
         } else {
-            ctx.link()
-                .send_future(async { Msg::Seat(http::request("GET", &route("seat"), None, None).await) });
+            let badge = self.tab.badge();
+            ctx.link().send_future(async move {
+                Msg::Seat(http::request("GET", &route("seat"), badge.as_deref(), None).await)
+            });
         }
         let link = ctx.link().clone();
         self.retry_timer = Some(Timeout::new(RETRY_MS, move || link.send_message(Msg::Retry)));
@@ -237,6 +242,7 @@ impl Room {
         let base = page::own_socket_address().unwrap_or_default();
         let urls = seeds.iter().map(|number| format!("{base}/{}", route(&format!("{number}/gossip"))));
         credentials::set_badge(Some(badge));
+        self.start = random_u32();
         self.needs_seat = false;
         self.disconnection_timer = None;
         self.tab.join(cluster, urls.collect(), tuning);

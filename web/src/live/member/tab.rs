@@ -5,15 +5,15 @@ use super::super::dial::credentials;
 use super::protocol::{
     Change, CurrentValue, End, Instruction, Join, MemberStatus, NodeToken, Report, WriteResult,
 };
-use crate::browser::{Background, Job, Listener, page};
+use crate::browser::stash::Stash;
+use crate::browser::{Background, Job, page};
 use crate::live::model::values::value_from;
 use rumormill_api::exact::{Command, EntryView, Reply};
 use rumormill_core::NodeId;
 use std::{cell::RefCell, rc::Rc};
 use yew::Callback;
 
-/// Session storage key of the tab's badge (its member credential). The badge is stored only across a reload,
-/// because a duplicated tab inherits the storage and would join with the same name.
+/// Session storage key of the tab's badge (its member credential).
 const BADGE_KEY: &str = "rumormill.member.badge";
 
 /// Session storage key of the name of the cluster that the tab was a member of when the page was unloaded.
@@ -50,9 +50,7 @@ pub(in crate::live) struct BrowserNode {
     /// The member's previous name, if a name conflict forced it to change.
     renamed_from: Option<NodeId>,
     saved: Rc<RefCell<Saved>>,
-    /// Stores `saved` when the page is unloaded. The listener does so directly, because a busy page might
-    /// never process a message queued for the component.
-    _leave: Listener,
+    _stashes: [Stash; 2],
 }
 
 impl BrowserNode {
@@ -60,7 +58,14 @@ impl BrowserNode {
     /// to [`BrowserNode::on_event`].
     pub(in crate::live) fn new(on_event: Callback<(u64, WorkerEvent)>) -> Self {
         let saved = Rc::new(RefCell::new(Saved::take()));
-        let saved_on_leave = Rc::clone(&saved);
+        let stash = |key, read: fn(&Saved) -> Option<String>| {
+            let saved = Rc::clone(&saved);
+            Stash::new(key, move || read(&saved.borrow()))
+        };
+        let _stashes = [
+            stash(BADGE_KEY, |saved| saved.badge.clone()),
+            stash(CLUSTER_KEY, |saved| saved.cluster.clone()),
+        ];
         Self {
             on_event,
             generation: 0,
@@ -70,7 +75,7 @@ impl BrowserNode {
             failure: None,
             renamed_from: None,
             saved,
-            _leave: page::on_leave(move || saved_on_leave.borrow().store()),
+            _stashes,
         }
     }
 
@@ -84,7 +89,7 @@ impl BrowserNode {
     pub(in crate::live) fn join(&mut self, cluster: String, at: Vec<String>, tuning: rumormill_core::Tuning) {
         self.renamed_from = None;
         // If there is no badge, pass an empty one; the worker then reports why it cannot join.
-        let badge = self.saved.borrow().badge.clone().or_else(credentials::badge).unwrap_or_default();
+        let badge = self.badge().or_else(credentials::badge).unwrap_or_default();
         let tokens = at
             .iter()
             .filter_map(|url| Some(NodeToken { url: url.clone(), token: credentials::get(url)? }))
@@ -150,9 +155,9 @@ impl BrowserNode {
         self.status.as_ref()
     }
 
-    /// Returns the credential with which the member has joined.
-    pub(in crate::live) fn badge(&self) -> Option<&str> {
-        self.join.as_ref().map(|join| join.badge.as_str())
+    /// Returns the credential with which this tab has joined last, also before a reload.
+    pub(in crate::live) fn badge(&self) -> Option<String> {
+        self.saved.borrow().badge.clone()
     }
 
     /// Returns the error that stopped the member or prevented it from starting.
@@ -232,16 +237,6 @@ impl Saved {
     /// Loads the state that was stored before the reload, and removes it from session storage.
     fn take() -> Self {
         Self { badge: page::take_from_tab(BADGE_KEY), cluster: page::take_from_tab(CLUSTER_KEY) }
-    }
-
-    /// Saves the state in session storage. If the browser denies storage, the reloaded page joins as a
-    /// new member.
-    fn store(&self) {
-        for (key, text) in [(BADGE_KEY, &self.badge), (CLUSTER_KEY, &self.cluster)] {
-            if let Some(text) = text {
-                page::store_in_tab(key, text);
-            }
-        }
     }
 }
 

@@ -59,17 +59,17 @@ mod tests {
     #[test]
     fn only_a_bundle_is_summarised_by_its_revision() {
         let bundle = r#"{"bundle":1,"revision":"v1","created_us":1,"archive":"H4sI"}"#;
-        assert_eq!(summary_text(&value_from(bundle)), "Bundle v1");
+        assert_eq!(summary_text("k", &value_from(bundle)), "Bundle v1");
         let unsorted = |text: &str| serde_json::from_str::<Json>(text).unwrap();
-        assert_eq!(summary_text(&unsorted(bundle)), "Bundle v1");
+        assert_eq!(summary_text("k", &unsorted(bundle)), "Bundle v1");
         for format in [":2,", ":3,"] {
             let bundle = bundle.replacen(":1,", format, 1);
-            assert_eq!(summary_text(&value_from(&bundle)), "Bundle v1");
-            assert_eq!(summary_text(&unsorted(&bundle)), "Bundle v1");
+            assert_eq!(summary_text("k", &value_from(&bundle)), "Bundle v1");
+            assert_eq!(summary_text("k", &unsorted(&bundle)), "Bundle v1");
         }
         let as_string = serde_json::to_string(bundle).unwrap();
         for other in [as_string, bundle.replace(":1,", ":12,"), bundle.replace("archive", "items")] {
-            assert_eq!(summary_text(&unsorted(&other)), other);
+            assert_eq!(summary_text("k", &unsorted(&other)), other);
             assert_eq!(Bundle::parse(&value_from(&other)), None);
         }
     }

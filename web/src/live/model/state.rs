@@ -1,6 +1,7 @@
 //! The dashboard's view of a cluster through one node, as a pure reducer over that node's messages. It reads
 //! no clock. Unknown data stays unknown, and stale data keeps its age.
 
+use crate::live::model::labels::short;
 use crate::live::model::sources::events::EventLog;
 use crate::live::model::sources::flash::{Flash, flashes};
 use crate::live::model::sources::gossip::Surroundings;
@@ -9,7 +10,7 @@ use crate::live::model::sources::rates::RateSeries;
 use crate::live::model::sources::requests::Requests;
 use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
-use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};
+use rumormill_api::{FactList, Gone, InstanceView, MemberView, NodeCondition, StatusView, SyncView};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::RESERVED_PREFIX;
 use rumormill_core::{Event, Kind, NodeId, Status, TraceEvent, TraceRecord};
@@ -164,6 +165,7 @@ impl View {
             own: &status.node,
             members: self.queryable().collect(),
             has_store: status.state_kind.is_none(),
+            states_condition: status.sync.is_some(),
             has_purged_members: self.known_member_count() < self.members.len(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
@@ -205,6 +207,32 @@ impl View {
     /// Returns the connected node's name, or `None` before the first snapshot.
     pub fn node(&self) -> Option<&NodeId> {
         self.status.as_ref().map(|status| &status.node)
+    }
+
+    /// Returns the connected node's sync state. A node of 0.8.0 reports it only when it is queried.
+    pub fn sync(&self) -> Option<&SyncView> {
+        let status = self.status.as_ref()?;
+        status
+            .sync
+            .as_ref()
+            .or_else(|| self.queries.reports.get(&status.node)?.details.as_ref()?.sync.as_ref())
+    }
+
+    /// Returns the connected node's condition.
+    pub fn condition(&self) -> NodeCondition {
+        self.sync().map_or(NodeCondition::UNKNOWN, SyncView::condition)
+    }
+
+    /// Returns a text such as "d is waiting", unless the connected node is well. What it lacks may then exist elsewhere.
+    pub fn doubt(&self) -> Option<String> {
+        let condition = self.condition();
+        let node = short(self.node()?);
+        (!condition.is_well()).then(|| format!("{node} is {}", condition.kind))
+    }
+
+    /// Returns a `claim` that something is absent, or else the reason that the connected node cannot know that.
+    pub fn absence(&self, claim: &str) -> String {
+        self.doubt().map_or_else(|| claim.to_owned(), |doubt| format!("Unknown, because {doubt}."))
     }
 
     /// Returns `true` if the data comes from the demo in this tab.
@@ -357,6 +385,7 @@ impl View {
             return;
         }
         self.on_key_changed(&entry.key, now_ms);
+        self.requests.on_value(&entry);
         self.entries.insert((entry.key.clone(), entry.kind), entry);
     }
 

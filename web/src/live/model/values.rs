@@ -66,8 +66,18 @@ pub fn display_text(value: &Json) -> String {
     shown_key(&input_text(value))
 }
 
+/// Formats the value of `key` for any place where the user has not asked to see it. A secret is masked.
+pub fn summary_text(key: &str, value: &Json) -> String {
+    mask(key, unmasked_summary(value))
+}
+
+/// Returns `text`, which is a form of the value of `key`, unless that is a secret.
+pub fn mask(key: &str, text: String) -> String {
+    if is_sensitive(key) { "••••••".to_owned() } else { text }
+}
+
 /// Like `display_text`, but formats a bundle as its revision.
-pub fn summary_text(value: &Json) -> String {
+fn unmasked_summary(value: &Json) -> String {
     match Bundle::parse(value) {
         Some(bundle) => format!("Bundle {}", shown_key(&bundle.revision)),
         None => display_text(value),
@@ -78,7 +88,7 @@ pub fn summary_text(value: &Json) -> String {
 /// sequences resolved. The iterator is lazy, so a form is built only if the previous ones did not match.
 pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
     let forms: [fn(&Json) -> Option<String>; 3] = [
-        |value| Some(summary_text(value)),
+        |value| Some(unmasked_summary(value)),
         indented,
         |value| {
             let unescaped =
@@ -113,7 +123,7 @@ pub fn escape_direction(text: &str) -> String {
     escaped
 }
 
-/// Returns `true` if a key's name suggests a secret. Lists hide its value, in case the screen is shared.
+/// Returns `true` if a key's name suggests a secret. Only that key's own page shows its value unasked, in case the screen is shared.
 pub fn is_sensitive(key: &str) -> bool {
     let name = key.to_ascii_lowercase().replace(['_', '-'], "");
     ["secret", "password", "token", "credential", "apikey", "privatekey"]

@@ -4,11 +4,10 @@ use crate::format::{age, at_least, when};
 use crate::live::model::labels::Severity;
 use crate::live::model::link::Link;
 use crate::live::model::services::Counts;
-use crate::live::model::values::{
-    JsonType, as_text, direction, is_sensitive, json_type, shown_key, summary_text,
-};
+use crate::live::model::values::{JsonType, as_text, direction, json_type, mask, shown_key, summary_text};
 use crate::live::screen::Screen;
 use crate::ui::{Column, Table, Tone, isolate_bidi};
+use rumormill_api::ConditionKind;
 use rumormill_api::exact::Json;
 use rumormill_core::NodeId;
 use yew::prelude::*;
@@ -110,12 +109,9 @@ pub(in crate::live) fn value(value: &Json, text: &str) -> Html {
 
 /// Renders the start of a key's value for a list.
 pub(in crate::live) fn preview(key: &str, json: &Json) -> Html {
-    if is_sensitive(key) {
-        return "••••••".into();
-    }
     let text = match as_text(json) {
-        Some(text) if text.contains('\n') => shown_key(&text),
-        _ => summary_text(json),
+        Some(text) if text.contains('\n') => mask(key, shown_key(&text)),
+        _ => summary_text(key, json),
     };
     value(json, &first_line(&text))
 }
@@ -136,6 +132,26 @@ pub(in crate::live) fn table(
 ) -> Html {
     let columns: Vec<Column> = columns.iter().map(|title| Column::text(*title)).collect();
     html! { <div class="live-table"><Table {caption} {columns} {testid}>{ rows }</Table></div> }
+}
+
+/// Renders a node's text, in which backticks enclose code.
+pub(in crate::live) fn with_code(text: &str) -> Html {
+    let part =
+        |(at, part): (usize, &str)| html! { if at % 2 == 1 { <code>{ part }</code> } else { { part } } };
+    text.split('`').enumerate().map(part).collect()
+}
+
+/// Renders the warning that precedes a write on a node that may lack the current value.
+pub(in crate::live) fn write_warning(screen: &Screen) -> Html {
+    let view = screen.view();
+    let accepts_writes = screen.can_write && view.condition().kind != ConditionKind::Refused;
+    html! {
+        if accepts_writes && let Some(doubt) = view.doubt() {
+            <p class="live-write-warning" data-testid="live-write-warning">
+                { format!("{doubt}, so a write here may replace a value that it has not received.") }
+            </p>
+        }
+    }
 }
 
 /// Renders a sentence in place of a panel's content.

@@ -20,7 +20,7 @@ struct JoinHintProps {
 pub(in crate::live) fn join_hint(screen: &Screen) -> Html {
     let view = screen.view();
     // A leaf is always the only member that it knows.
-    if !view.is_member() || screen.rows.len() != 1 {
+    if !view.is_member() || screen.rows.len() != 1 || !view.condition().is_well() {
         return Html::default();
     }
     let Some(command) = view.status.as_deref().and_then(command) else {

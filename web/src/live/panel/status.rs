@@ -5,7 +5,7 @@ use crate::browser::page;
 use crate::format::age;
 use crate::live::dial::connection::{Connection, Phase};
 use crate::live::dial::{failure::Failure, hints};
-use crate::live::panel::cells::tone;
+use crate::live::panel::cells::{tone, with_code};
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::Screen;
 use crate::ui::{Button, Notice, SourceBar, Tone};
@@ -73,8 +73,8 @@ pub(in crate::live) fn failure(
     let retry =
         wait_ms.map_or("Retrying now.".to_owned(), |ms| format!("Retrying in {} s.", ms.div_ceil(1_000)));
     html! {
-        <Notice tone={Tone::Warn} title={failure.title()} testid="live-failure">
-            <p>{ failure.explain(address, &page::origin()) }</p>
+        <Notice tone={Tone::Warn} title={failure.title().to_owned()} testid="live-failure">
+            <p>{ with_code(&failure.explain(address, &page::origin())) }</p>
             if *failure == Failure::OriginNotAllowed {
                 <ShellCommand testid="live-hint-origin" text={hints::allow_origin(address, &page::origin())} />
             }

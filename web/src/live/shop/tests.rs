@@ -170,7 +170,8 @@ fn further_faults_are_offered_from_the_last_chapter() {
     check(Step::Broken, false, &["demo-reset"]);
     check(Step::Canary, true, &["demo-reset"]);
     check(Step::Compared, true, &["demo-split", "demo-crash", "demo-push", "demo-roll-out", "demo-reset"]);
-    check(Step::Start, true, &["demo-split", "demo-crash", "demo-roll-out", "demo-reset"]);
+    check(Step::Start, true, &["demo-split", "demo-crash", "demo-roll-out"]);
+    check(Step::Restarted, false, &["demo-split", "demo-crash"]);
     check(Step::Split, false, &["demo-split", "demo-crash", "demo-reset"]);
 }
 

@@ -130,7 +130,11 @@ impl Step {
         if is_exploring && has_rolled_out {
             offers.extend([PUSH, ROLL_OUT]);
         }
-        if is_exploring || self != Self::Start {
+        // In the other steps, nothing is broken.
+        if matches!(
+            self,
+            Self::Broken | Self::Canary | Self::Compared | Self::Split | Self::Crashed | Self::Combined
+        ) {
             offers.push(RESET);
         }
         offers.retain(|offer| *offer != self.offer());

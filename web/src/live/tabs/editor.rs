@@ -9,7 +9,7 @@ use crate::live::model::link::Tab;
 use crate::live::model::shortcuts::KEY_FIELD_ID;
 use crate::live::model::sources::requests::{Outcome, WriteRequest};
 use crate::live::model::state::View;
-use crate::live::model::values::{shown_key, summary_text};
+use crate::live::model::values::{array_elements, shown_key, summary_text, value_from};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
 use crate::live::panel::code_field::LineNumbers;
@@ -116,20 +116,9 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let State { draft, error, seen_request, .. } = &*state.get();
     let view = screen.view();
-    // A double click or an auto-repeated Enter must not confirm a warning.
-    let is_warned = error.is_some();
     let is_multiline = draft.operation == Operation::Set;
-    let onkeydown = Callback::from(move |event: KeyboardEvent| {
-        match is_warned && event.repeat() && event.key() == "Enter" {
-            true => event.prevent_default(),
-            false => element::submit_by_enter(&event, is_multiline),
-        }
-    });
-    let onclick = Callback::from(move |event: MouseEvent| {
-        if is_warned && event.detail() > 1 {
-            event.prevent_default();
-        }
-    });
+    let onkeydown =
+        Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, is_multiline));
     let is_new = screen.link.key.as_ref().is_none_or(|key| view.entries_of(key).next().is_none());
     let sets_new_key = is_new && draft.is_edited && draft.operation == Operation::Set;
     let replaced = if sets_new_key { view.register(&draft.effective_key(&view)) } else { None };
@@ -153,12 +142,13 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     let is_listed = |(at, request): &(usize, &WriteRequest)| {
         let is_relevant =
             screen.link.key.as_deref() == Some(request.command.key()) || *seen_request != Some(request.id);
-        (*at == 0 && error.is_none() && is_relevant)
+        (*at == 0 && error.is_none() && is_relevant && !request.is_superseded)
             || matches!(request.outcome, Outcome::Pending | Outcome::Unknown)
     };
     let outcomes = view.requests.iter().take(OUTCOMES_MAX).enumerate().filter(is_listed);
     let form = html! {
-        <form class="live-editor" {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
+        <form class="live-editor" {onsubmit} {onkeydown} novalidate=true aria-label="Write">
+            { cells::write_warning(screen) }
             <div class="live-editor-row" hidden={!is_new}>
                 <div class="field">
                     <label class="field-label" for={KEY_FIELD_ID}>{ "Key" }</label>
@@ -196,7 +186,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                 } else {
                     <p class="field-hint" id="live-write-help">
                         { match screen.can_write {
-                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&summary_text(&entry.value))),
+                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&summary_text(&entry.key, &entry.value))),
                             true => hint(draft, &view),
                             false if screen.claims.role < Role::Write => "Writing needs the role write or admin.".to_owned(),
                             false => "Writing needs a connection.".to_owned(),
@@ -247,7 +237,12 @@ fn replace_dialog(state: &Latest<State>, screen: &Rc<Screen>) -> Html {
         return Html::default();
     }
     let key = draft.effective_key(&screen.view());
+    // The entry is a list of its values.
     let old = screen.view().register(&key).map(|entry| entry.value.clone());
+    let (old, new) = match old.as_ref().map(array_elements).as_deref() {
+        Some([only]) => (Some(only.clone()), draft.value()),
+        _ => (old, value_from(&format!("[{}]", draft.value().0))),
+    };
     let action = {
         let state = state.clone();
         let screen = Rc::clone(screen);
@@ -261,7 +256,7 @@ fn replace_dialog(state: &Latest<State>, screen: &Rc<Screen>) -> Html {
     html! {
         <ConfirmDialog label="Replace" question={format!("Replace all values of {}?", shown_key(&key))} testid="live-confirm" {action} {onclose}>
             { irreversible_notice(labels::MULTI_VALUE_WITHOUT_HISTORY) }
-            <Diff {old} new={Some(draft.value())} />
+            <Diff {old} new={Some(new)} />
         </ConfirmDialog>
     }
 }
@@ -362,7 +357,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
 
 fn outcome(request: &WriteRequest, view: &View) -> Html {
     let key = isolate_bidi(&shown_key(request.command.key()));
-    let value = |value: &Json| cells::value(value, &first_line(&summary_text(value)));
+    let value = |value: &Json| cells::value(value, &first_line(&summary_text(request.command.key(), value)));
     let what = match &request.command {
         Command::Set { value: new, .. } | Command::Put { value: new, .. } => {
             html! { <>{ key }{ " = " }{ value(new) }</> }

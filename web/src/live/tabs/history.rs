@@ -33,9 +33,11 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
         None => note("Loading…"),
         Some(Err(why)) => note(format!("Failed to load the history: {why}")),
         Some(Ok(KeyHistory { enabled: false, .. })) => note("The connected node records no history."),
-        Some(Ok(KeyHistory { versions, .. })) if versions.is_empty() => {
-            note("No versions are recorded. Counters, sets and values with a TTL have no history.")
-        }
+        Some(Ok(KeyHistory { versions, .. })) if versions.is_empty() => note(
+            screen
+                .view()
+                .absence("No versions are recorded. Counters, sets and values with a TTL have no history."),
+        ),
         Some(Ok(KeyHistory { versions, .. })) => {
             let shown_at =
                 versions.iter().position(|version| Some(&version.id) == selected.as_ref()).unwrap_or(0);

@@ -48,7 +48,7 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
             if has_rollouts { { rollouts::list(screen, &|rollout| rollout.is_incident, ROWS_MAX) } }
             { deployments(true) }
             { deployments::load_error(screen) }
-            if count == 0 && !has_rollouts && !may_have_drift { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
+            if count == 0 && !has_rollouts && !may_have_drift { { note(screen.view().absence(if is_loaded { "No incidents." } else { "The node has not reported its incidents." })) } }
             { list(screen, &|group| is_wanted(group) && !group.needs_attention(), ROWS_MAX.saturating_sub(failure_count), false) }
             if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
             { deployments(false) }
@@ -100,7 +100,11 @@ fn Incident(IncidentProps { screen, index, is_lead, shows_causes }: &IncidentPro
     let toggle = is_expanded.clone();
     let groups = &screen.summary.groups;
     let group = &groups[*index];
-    let has_lost_node = group.symptoms.iter().any(|symptom| symptom.then.as_deref() == Some(NODE_LOST));
+    let is_lost = |symptom: &Symptom| {
+        let has_returned = screen.rows.iter().any(|row| row.id == symptom.node && row.health.is_up());
+        symptom.then.as_deref() == Some(NODE_LOST) && !has_returned
+    };
+    let has_lost_node = group.symptoms.iter().any(is_lost);
     let label = match group.is_open() {
         // The instance may still be failing.
         false if has_lost_node && is_service_failure(group) => "node lost",

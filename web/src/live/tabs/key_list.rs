@@ -11,6 +11,7 @@ use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, note};
 use crate::live::session::Model;
 use crate::ui::{Button, ButtonKind, Panel, one_line};
+use rumormill_api::ConditionKind;
 use rumormill_api::exact::EntryView;
 use rumormill_core::ordered::Map;
 use yew::prelude::*;
@@ -26,19 +27,20 @@ pub(super) struct KeyListProps {
     pub model: Model,
     /// The revision of the model's entries.
     pub revision: u64,
+    pub condition: ConditionKind,
     pub link: Link,
     pub on: Callback<Msg>,
 }
 
-/// Building the tree visits every entry, so it is repeated only if the entries or the selection have changed.
+/// Building the tree visits every entry, so it is repeated only if the entries, the condition or the selection have changed.
 impl PartialEq for KeyListProps {
     fn eq(&self, other: &Self) -> bool {
-        (self.revision, &self.link) == (other.revision, &other.link)
+        (self.revision, self.condition, &self.link) == (other.revision, other.condition, &other.link)
     }
 }
 
 #[component]
-pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Html {
+pub(super) fn KeyList(KeyListProps { model, condition, link, on, .. }: &KeyListProps) -> Html {
     let limit = use_state(|| LINES);
     let exists = link.key.as_ref().is_some_and(|key| model.borrow().entries_of(key).next().is_some());
     use_effect_with((link.key.clone(), exists), |_| {
@@ -98,7 +100,8 @@ pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Ht
             },
         }
     };
-    let total = counted(view.entries.len(), "key", "keys");
+    let qualifier = if *condition == ConditionKind::Well { "" } else { " on this node" };
+    let total = counted(view.entries.len(), "key", "keys") + qualifier;
     let title = if search.is_empty() { total } else { format!("{} of {total}", group(lines.len() as u64)) };
     // A selected key beyond the first lines is shown in the middle of its neighbours.
     let selected = lines.iter().position(|line| link.key.as_deref() == Some(line.path));
@@ -115,7 +118,7 @@ pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Ht
     html! {
         <Panel {title} testid="live-keys" class="live-key-list" scrolls=true
             actions={search_field("Search keys and values", link, on)}>
-            if lines.is_empty() { { note(if search.is_empty() { "No keys." } else { "No matching keys." }) } }
+            if lines.is_empty() { { note(view.absence(if search.is_empty() { "No keys." } else { "No matching keys." })) } }
             { more(skipped, "before", "live-keys-earlier") }
             <ul class="live-tree mono">{ for lines.iter().skip(skipped).take(*limit).map(line) }</ul>
             { more(lines.len().saturating_sub(skipped + *limit), "remaining", "live-keys-more") }

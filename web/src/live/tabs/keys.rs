@@ -18,6 +18,7 @@ use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::{Confirm, Done, irreversible_notice};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, IconName, Tone, isolate_bidi};
+use rumormill_api::Role;
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use rumormill_core::store::RESERVED_PREFIX;
@@ -37,7 +38,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let is_hidden = is_reserved || key.is_some_and(|key| !screen.claims.covers(key));
     html! {
         <div class={classes!("live-keys", key.map(|_| "has-selection"))} hidden={!is_shown}>
-            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} on={screen.on.clone()} />
+            <KeyList model={screen.model.clone()} revision={view.entries_revision} condition={view.condition().kind} link={screen.link.clone()} on={screen.on.clone()} />
             <div class="live-key-detail">
                 if is_shown { { sample_offer(screen) } }
                 <section class="panel live-key" aria-label="Editor" data-testid="live-key-panel">
@@ -48,7 +49,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     } else if is_hidden {
                         { note("This key is outside the token’s scope.") }
                     } else if key.is_some_and(|key| view.entries_of(key).next().is_none()) {
-                        { note("This key has no value.") }
+                        { note(view.absence("This key has no value.")) }
                     }
                     <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
@@ -56,7 +57,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     { deployments::machines(screen, key) }
                     { rollouts::panel(screen, "Latest rollout", &|rollout| rollout.key == key) }
                     <KeyVersions screen={Rc::clone(screen)} />
-                    { replication(screen, key) }
+                    if view.condition().is_well() || view.entries_of(key).next().is_some() { { replication(screen, key) } }
                 }
             </div>
         </div>
@@ -80,9 +81,10 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
             <h2 class="mono" data-testid="live-key-title">{ isolate_bidi(&shown_key(key)) }</h2>
             <div class="buttons">
                 <a class="button" href={screen.link.to(Tab::Keys).href()} data-testid="live-new-key">{ if screen.can_write { "New key" } else { "Close" } }</a>
-                if screen.can_write && view.entries_of(key).next().is_some() {
-                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {}?", shown_key(key))} testid="live-delete" {guard} {action}>
-                        <p>{ "The key is deleted on all nodes." }</p>
+                if screen.claims.role >= Role::Write && view.entries_of(key).next().is_some() {
+                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {}?", shown_key(key))} testid="live-delete" {guard} {action}
+                        is_blocked={!screen.can_write}>
+                        <p>{ if screen.can_write { "The key is deleted on all nodes." } else { "Nothing is deleted, because there is no connection." } }</p>
                         { for view.entries_of(key).filter_map(labels::missing_history).map(irreversible_notice) }
                     </Confirm>
                 }
@@ -109,7 +111,8 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
     };
     let is_conflict = entry.kind == Kind::MultiValue && values.len() > 1;
     let button = |label: &'static str, testid: String, command: Command| {
-        html! { <Button {label} {testid} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
+        let is_repeatable = matches!(command, Command::Increment { .. });
+        html! { <Button {label} {testid} {is_repeatable} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
     };
     let part = |(at, value): (usize, &Json)| {
         let key = entry.key.clone();

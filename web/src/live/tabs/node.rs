@@ -95,7 +95,6 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
     let details = view.queries.reports.get(&row.id).and_then(|report| report.details.as_ref());
     let details = if row.health.is_up() { details } else { None };
     let report_age_ms = if row.is_self { None } else { row.report_age_ms };
-    let first_sync = details.and_then(|details| details.sync.as_ref());
     let capacity = details.and_then(|details| details.capacity.as_ref());
     let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let facts = [
@@ -105,7 +104,7 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
         ("Zone", text(&row.zone)),
         ("Tags", text(&row.tags)),
         ("Sync", row.health.is_up().then(|| row.sync.label())),
-        ("First sync", first_sync.map(ToString::to_string)),
+        ("Condition", row.condition.as_ref().map(|condition| condition.statement())),
         ("Store capacity", capacity.map(|capacity| format!("{}% used", capacity.used_percent))),
         ("Active members", row.peers.map(|MemberCounts { active, known }| format!("{active} of {known}"))),
         ("Last report", report_age_ms.map(|ms| format!("{} ago", age(ms)))),

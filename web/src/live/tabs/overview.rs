@@ -133,7 +133,7 @@ pub(super) fn sample_offer(screen: &Screen) -> Html {
     let view = screen.view();
     let is_empty = view.entries.is_empty() && view.queries.instances.as_ref().is_some_and(Vec::is_empty);
     html! {
-        if is_empty && screen.can_write && screen.claims.prefixes.is_empty() {
+        if is_empty && view.condition().is_well() && screen.can_write && screen.claims.prefixes.is_empty() {
             <Panel title="This cluster is empty" testid="live-empty">
                 <p class="muted">{ "Sample data adds five keys under sample/, and two services that last until the connected node restarts." }</p>
                 <p class="live-row"><Button label="Add sample data" kind={ButtonKind::Primary} testid="live-sample" onclick={screen.send(|| Msg::AddSampleData)} /></p>
@@ -202,7 +202,9 @@ fn last_incident(screen: &Screen) -> Html {
 fn warning(screen: &Screen, row: &MemberRow) -> Option<Html> {
     let text = match &row.warning {
         Some(text) => text.clone(),
-        None if row.sync < SyncStatus::Unknown => format!("Not in sync ({})", row.sync.label()),
+        // The notice has the connected node's whole statement.
+        None if row.is_self && row.sync < SyncStatus::Unknown => row.sync.label(),
+        None if let Some(problem) = row.sync_problem() => problem,
         None if row.health.is_up() && row.fanout == Some(0) => {
             "Fanout 0 disables failure detection".to_owned()
         }
@@ -210,7 +212,7 @@ fn warning(screen: &Screen, row: &MemberRow) -> Option<Html> {
     };
     Some(html! {
         <li class="live-incident-head">
-            <h3>{ node_link(screen, &row.id) }{ ": " }{ text }</h3>{ cells::severity(Severity::Warning) }
+            <h3>{ node_link(screen, &row.id) }{ ": " }{ cells::with_code(&text) }</h3>{ cells::severity(Severity::Warning) }
         </li>
     })
 }
@@ -219,7 +221,7 @@ fn resolved(screen: &Rc<Screen>) -> Html {
     let is_resolved = |group: &Group| !group.is_open();
     html! {
         if screen.summary.groups.iter().any(is_resolved) {
-            <Panel title="Resolved" testid="live-resolved" actions={more("All incidents", &screen.link.to(Tab::Events))}>
+            <Panel title="Ended" testid="live-resolved" actions={more("All incidents", &screen.link.to(Tab::Events))}>
                 { incidents::list(screen, &is_resolved, RESOLVED_MAX, false) }
             </Panel>
         }

@@ -67,7 +67,7 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
             { sample_offer(screen) }
             <Panel title={counted(services.len(), "service", "services")} testid="live-services" actions={field("Search services")}>
                 if view.instances().is_empty() {
-                    { note("No services are registered. Add them to a node’s configuration file, or use the command rumormill service.") }
+                    { note(view.absence("No services are registered. Add them to a node’s configuration file, or use the command rumormill service.")) }
                 } else if !services.is_empty() {
                     { cells::table("Services, the least healthy first", "live-service-table", &["Service", "Health", "Failing instances", "Nodes"], rows) }
                 }

@@ -21,8 +21,7 @@ const PARTS: [&str; 4] = ["view", "sel", "write", "beliefs"];
 
 /// Returns the value of a parameter, without punctuation that was copied from the sentence around the link.
 pub(crate) fn link_value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
-    let value = route::value(query, name)?;
-    Some(value.trim_end_matches(['.', ',', ';', ':', '!', '?', ')', ']']))
+    route::value(query, name).map(route::without_punctuation)
 }
 
 impl ViewQuery {

@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use rumormill_api::sample::{Cursor, Sample};
 use rumormill_api::stopped::Stopped;
-use rumormill_api::{MemberView, StatusView, views};
+use rumormill_api::{MemberView, StatusView, SyncView, views};
 use rumormill_core::{Address, NodeId};
 use serde::Serialize;
 use std::sync::Arc;
@@ -47,8 +47,9 @@ impl<S: SendState> Source for Replica<S> {
         let read = self.call(move |driver| {
             let now = driver.now();
             driver.logic.recorder.survey(&mut driver.logic.guarded.engine, now);
-            let status =
+            let mut status =
                 views::status(driver.engine(), protection, driver.clock.uptime().as_millis() as u64, now);
+            status.sync = Some(SyncView::of_engine(driver.engine(), now));
             Overview { status: Box::new(status), members: views::members(driver.engine(), now) }
         });
         read.boxed()

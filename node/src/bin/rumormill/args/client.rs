@@ -119,7 +119,7 @@ pub(crate) enum ClientCommand {
     Backup(BackupArgs),
     /// Restore missing keys and missing set elements from a backup, keeping existing values
     Restore(RestoreArgs),
-    /// End a node's wait for its seeds or for missing data, if the cluster is new or the data is lost
+    /// End a node's wait for its seeds, missing data or former peers, if the cluster is new or they are lost
     #[command(
         after_help = "Prefer reconnecting a node that has the data. Otherwise run this on one waiting node, or on each incomplete one. Then \
                       restore a backup and repeat any token revocations that may have been lost.\n\n\

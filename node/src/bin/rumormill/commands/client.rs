@@ -77,7 +77,7 @@ async fn accept_data_loss(target: &TargetNode) -> anyhow::Result<()> {
         .send(Method::POST, "sync/accept-loss", None::<&()>)
         .await
         .map_err(explain_client_error)?;
-    if target.json { print_json(&sync) } else { print(&format!("the node is {sync}\n")) }
+    if target.json { print_json(&sync) } else { print(&format!("the node is {}\n", sync.state)) }
 }
 
 fn describe_address(member: &MemberView) -> String {

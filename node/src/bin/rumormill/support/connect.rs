@@ -164,17 +164,15 @@ pub(crate) async fn wait_for_sync(
             warn!("the node is {sync}; continuing with its own data because of --force");
             return Ok(status);
         } else if force == Some(true) && (sync.ready || lacks_seed) {
-            warn!("the node is {sync}, so data is missing; continuing because of --force");
+            warn!("the node is {sync}; continuing without the missing data because of --force");
             return Ok(status);
-        } else if sync.refused
-            && let Some(remedy) = sync.remedy()
-        {
-            bail!("cannot {operation}: the node is {sync}; {remedy}")
+        } else if sync.refused {
+            bail!("cannot {operation}: the node is {}", sync.condition().statement())
         } else if sync.state == SyncState::Incomplete || lacks_seed {
             let option = if force.is_some() { ", or --force to continue anyway" } else { "" };
             bail!(
-                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url{option} (see also \
-                 `rumormill accept-loss --help`)"
+                "cannot {operation}: the node is {}; or use another node with --url{option}",
+                sync.condition().statement()
             )
         } else {
             format!("the node is {sync}")

@@ -102,6 +102,14 @@ async fn reload_keeps_the_preset_the_actions_and_the_time() {
     rounds(&browser, 2).await;
     click(&browser, "node-crash-12").await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
+    // A browser can discard a hidden tab without a further event.
+    let is_saved = "Object.defineProperty(document, 'hidden', { value: arguments[0], configurable: true });
+        document.dispatchEvent(new Event('visibilitychange', { bubbles: true }));
+        delete document.hidden;
+        return 'rumormill.run' in sessionStorage";
+    for is_hidden in [true, false] {
+        assert_eq!(browser.script(is_saved, vec![is_hidden.into()]).await, is_hidden);
+    }
     browser.reload().await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
     browser.text(&by_testid("preset-text"), |text| text.starts_with("The network splits")).await;
@@ -124,6 +132,38 @@ async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
     browser.text(&by_testid("source-facts"), |text| !text.contains("seed 42")).await;
     let words = text(&browser, "sweep-words").await;
     assert!(words.starts_with("100 seeds"), "changing the seed keeps the band: {words}");
+
+    let has_band = async || {
+        let hover = "const chart = document.querySelector('[data-testid=chart]');
+            chart.dispatchEvent(new PointerEvent('pointermove', { clientX: chart.getBoundingClientRect().right - 9, bubbles: true }))";
+        browser.script(hover, vec![]).await;
+        browser.text(&by_testid("hover-text"), |text| !text.is_empty()).await.contains("Other seeds")
+    };
+    until("the band", LIMIT, async || has_band().await.then_some(())).await;
+    click(&browser, "place-learn").await;
+    click(&browser, "place-lab").await;
+    assert!(!has_band().await, "the band has outlived its words");
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn time_bar_statistics_and_sweep_measure_a_write_alike() {
+    let (browser, _server) = lab_as(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    // With a fixed latency, many messages arrive in the last instant.
+    set(&browser, "preset", "tree").await;
+    rounds(&browser, 2).await;
+    click(&browser, "open-figures").await;
+    browser.text(&by_testid("of-change"), |text| text.contains("(59 with payload)")).await;
+
+    // The nodes have the write before they restart without data, and again afterwards.
+    set(&browser, "preset", "mass-restart").await;
+    browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
+    rounds(&browser, 7).await;
+    let covered = browser.text(&by_testid("covered"), |text| text.starts_with("all, after")).await;
+    click(&browser, "open-figures").await;
+    click(&browser, "sweep-toggle").await;
+    let words = browser.slow_text(&by_testid("sweep-words"), |text| text.contains("seeds, 90%")).await;
+    assert_eq!((covered.as_str(), words.as_str()), ("", ""));
     browser.assert_quiet_console().await;
 }
 

@@ -34,7 +34,9 @@ async fn projected_page_shows_twelve_phones_receive_a_rumor_also_after_sleeping(
     let mut tabs = Vec::new();
     let mut names = Vec::new();
     phones.open(link.split_once('#').expect("a token").0).await;
-    phones.slow_text("body", |text| text.contains("this is a room for phones; scan its QR code")).await;
+    phones
+        .slow_text("body", |text| text.contains("Not a dashboard") && text.contains("scan its QR code"))
+        .await;
     for _ in 0..PHONE_COUNT {
         tabs.push(phones.open_in_new_tab(link).await);
         names.push(phones.slow_text(&by_testid("room-name"), |name| !name.is_empty()).await);
@@ -74,6 +76,55 @@ async fn projected_page_shows_twelve_phones_receive_a_rumor_also_after_sleeping(
     phones.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
     wait_for_title(&screen, &["12 of 12 phones have heard it", "cake"]).await;
     wait_for_text(&phones, "room", &["cake", &format!("{} started it", names[1])]).await;
+}
+
+/// The phones use a host name, so their origin is not secure, as in a real room.
+#[tokio::test]
+async fn phones_that_join_or_reload_during_a_split_stay_on_their_side() {
+    let cluster = start_room().await;
+    let screen = Browser::start().await;
+    screen.viewport(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
+    screen.open(&cluster.printed("Dashboard: ").await).await;
+    screen.click("[data-testid=gossip-split]:not([aria-disabled])").await;
+    wait_for_element(&screen, &by_testid("gossip-heal")).await;
+
+    let link = cluster.printed("Room: ").await.replace("127.0.0.1", "room.example");
+    let phones = Browser::start().await;
+    let mut tabs = Vec::new();
+    for name in ["Fig", "Otter", "Nova"] {
+        tabs.push(phones.open_in_new_tab(&link).await);
+        phones.slow_text(&by_testid("room-name"), |shown| shown == name).await;
+    }
+    assert_eq!(phones.script("return isSecureContext", vec![]).await, false);
+    wait_for_title(&screen, &["3 nodes and 3 phones"]).await;
+    click(&phones, "room-rumor-0").await;
+    wait_for_title(&screen, &["1 of 3 phones has heard it", "from Nova"]).await;
+    for _ in 0..2 {
+        phones.reload().await;
+        wait_for_text(&phones, "room", &["You are Nova, connected to n3", "The exam is cancelled"]).await;
+    }
+
+    phones.switch_to(&tabs[1]).await;
+    click(&phones, "room-rumor-1").await;
+    phones.switch_to(&tabs[0]).await;
+    wait_for_text(&phones, "room", &["cake"]).await;
+    phones.reload().await;
+    wait_for_text(&phones, "room", &["You are Fig", "cake"]).await;
+    wait_for_title(&screen, &["2 of 3 phones have heard it", "cake"]).await;
+    wait_for_count(
+        &screen,
+        ":is([data-member=Nova], [data-member=n3])[data-look=hollow]:not([data-from])",
+        2,
+    )
+    .await;
+    screen.screenshot("room-split").await;
+
+    click(&screen, "gossip-heal").await;
+    wait_for_title(&screen, &["3 of 3 phones have heard it"]).await;
+    screen.click(".gossip-foot .live-more").await;
+    screen.click("[data-testid=gossip-write]:not([aria-disabled])").await;
+    wait_for_title(&screen, &["All 3 nodes"]).await;
+    wait_for_text(&screen, "status-chip", &["3 real nodes"]).await;
 }
 
 #[tokio::test]

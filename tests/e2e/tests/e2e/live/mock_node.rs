@@ -215,6 +215,7 @@ fn figures(behaviour: &Behaviour, count: u64) -> StatusView {
     let mut view = StatusView::new(id("mock"), behaviour.cluster.to_owned(), Generation(1));
     view.incarnation = Incarnation(1);
     view.status = Status::Alive;
+    view.sync = serde_json::from_str(r#"{"state": "synced", "ready": true}"#).ok();
     view.address = Some("ws://127.0.0.1:1/gossip".to_owned());
     view.version = env!("CARGO_PKG_VERSION").to_owned();
     view.pid = 1;

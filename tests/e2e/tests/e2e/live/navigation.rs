@@ -94,6 +94,8 @@ async fn empty_cluster_offers_sample_data() {
     wait_for_text(&browser, "live-figure-instances", &["3 of 3"]).await;
     wait_for_count(&browser, &by_testid("live-empty"), 0).await;
     wait_for_all_nodes(&cluster, "keys/sample%2Fgreeting", "value", json!("hello")).await;
+    let listed = cluster.get(0, "services").await.expect("the instances").to_string();
+    assert!(listed.contains("sample-db") && !listed.contains(r#""persist":true"#), "{listed}");
     open_tab(&browser, "keys").await;
     wait_for_count(&browser, &by_testid("live-entry"), 5).await;
     browser.assert_quiet_console().await;
@@ -105,17 +107,15 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
     let cluster = quick_cluster(1, &server.url()).await;
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
-    let follow = async |link: &str, content: &str| {
+    let mut has_opened_shop = false;
+    let mut follow = async |link: &str, content: &str| {
+        has_opened_shop |= link == "more-demo";
         click(&browser, link).await;
         browser.text(&by_testid(content), |text| !text.is_empty()).await;
         let mut tabs = texts(&browser, ".places a").await;
         let shop_count = tabs.extract_if(.., |tab| tab == "Shop").count();
         assert_eq!(tabs, ["Learn", "Simulator", "Experiments", "Live"]);
-        assert_eq!(
-            shop_count,
-            usize::from(matches!(link, "more-demo" | "live-tab-gossip")),
-            "only the shop has its tab"
-        );
+        assert_eq!(shop_count, usize::from(has_opened_shop), "the shop has a tab once it has been opened");
     };
     follow("place-lab", "preset").await;
     follow("place-learn", "learn").await;

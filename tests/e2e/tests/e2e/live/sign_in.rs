@@ -362,6 +362,9 @@ async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
         wait_for_state(&browser, "sign-in").await;
         let token = shell("rumormill token --role admin");
         sign_in(&browser, &token, "role admin").await;
+        if is_revoked {
+            join(&browser).await;
+        }
         open_tab(&browser, "gossip").await;
         view(&browser, "ring").await;
         click(&browser, "live-lab-copy").await;
@@ -394,4 +397,8 @@ async fn no_dialog_simulation_or_replay_outlasts_the_access_to_its_cluster() {
         wait_for_script(&browser, has_data, json!(false)).await;
         assert_eq!(count(&browser, &by_testid("live-confirm")).await, 0);
     }
+    go_to("live").await;
+    sign_in(&browser, &shell("rumormill token --role admin"), "role admin").await;
+    open_tab(&browser, "nodes").await;
+    wait_for_element(&browser, &by_testid("live-join")).await;
 }

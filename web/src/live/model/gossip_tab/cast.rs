@@ -24,7 +24,7 @@ const ROUTINE_DOTS_MAX: usize = 120;
 pub(super) struct Cast<'a> {
     pub(super) view: &'a View,
     pub(super) state: &'a GossipState,
-    /// The members, in the order of the scene's nodes.
+    /// The members, in the order of the scene's nodes. A room's phones follow them in the scene.
     pub(super) rows: Vec<&'a MemberRow>,
     pub(super) scene: Scene,
     /// The time up to which scheduled changes are shown, in milliseconds. Without motion, all are.
@@ -47,11 +47,7 @@ pub(super) struct Hop<'a> {
 
 impl<'a> Cast<'a> {
     pub(super) fn new(view: &'a View, rows: &'a [MemberRow], moment: Moment) -> Self {
-        Self::of(view, rows.iter().filter(|row| row.is_expected()).collect(), moment)
-    }
-
-    /// Creates a scene with exactly these members.
-    pub(super) fn of(view: &'a View, rows: Vec<&'a MemberRow>, moment: Moment) -> Self {
+        let rows: Vec<&MemberRow> = rows.iter().filter(|row| row.is_expected()).collect();
         let mut cast = Self {
             view,
             state: &view.queries.gossip,
@@ -65,6 +61,11 @@ impl<'a> Cast<'a> {
         let first_far = cast.state.demo.as_ref().and_then(|demo| demo.far_side.first());
         cast.scene.split_before = first_far.and_then(|member| cast.index(member));
         cast
+    }
+
+    pub(super) fn add_phone(&mut self, id: &'a NodeId, phone: StageNode) {
+        self.indexes.insert(id, self.scene.nodes.len());
+        self.scene.nodes.push(phone);
     }
 
     pub(super) fn index(&self, member: &NodeId) -> Option<usize> {
@@ -224,10 +225,4 @@ pub(super) fn all_nodes(count: usize) -> String {
         2 => "both nodes".to_owned(),
         _ => format!("all {count} nodes"),
     }
-}
-
-/// Makes the first letter of a text upper case.
-pub(super) fn capitalized(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }

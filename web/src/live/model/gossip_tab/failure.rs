@@ -1,7 +1,7 @@
 //! Describes an experiment that did not run as planned.
 
 use rumormill_api::demo::Action;
-use rumormill_api::demo::gossip::{DemoStatus, Failure, FailureCause, WAIT_MAX_MS};
+use rumormill_api::demo::gossip::{DemoStatus, Failure, FailureCause, Topic, WAIT_MAX_MS};
 
 /// Returns the label of the button that starts an experiment.
 pub fn experiment_label(action: Action) -> &'static str {
@@ -15,8 +15,10 @@ pub fn experiment_label(action: Action) -> &'static str {
     }
 }
 
-pub fn describe_failure(demo: &DemoStatus) -> Option<String> {
-    let Failure { action, cause } = demo.failure.as_ref()?;
+/// Describes the latest failure, if it belongs to `topic`.
+pub fn describe_failure(demo: &DemoStatus, topic: Topic) -> Option<String> {
+    let Failure { action, cause } =
+        demo.failure.as_ref().filter(|failure| Topic::of(failure.action) == Some(topic))?;
     let what = match cause {
         FailureCause::TimedOut => format!("gave up waiting for some nodes after {} s", WAIT_MAX_MS / 1_000),
         FailureCause::Interrupted => "was interrupted".to_owned(),

@@ -75,8 +75,13 @@ impl Visitor {
         self.dashboard.send(&Outgoing::Command(Request::new(1, command)));
     }
 
+    /// Returns the failure that one of the topics shows.
     fn failure(&self) -> Option<String> {
-        describe_failure(self.dashboard.view.queries.gossip.demo.as_ref()?)
+        Topic::ALL.into_iter().find_map(|topic| self.failure_under(topic))
+    }
+
+    fn failure_under(&self, topic: Topic) -> Option<String> {
+        describe_failure(self.dashboard.view.queries.gossip.demo.as_ref()?, topic)
     }
 
     fn settings(&self) -> Vec<(Strategy, LimiterConfig)> {
@@ -318,6 +323,9 @@ fn experiment_reports_a_timeout_a_crashed_writer_and_an_interruption() {
     visitor.watch("burst", 1);
     visitor.watch("count", 1);
     assert_eq!(visitor.failure().as_deref(), Some("“Write nine times at once” was interrupted."));
+    assert_eq!(visitor.failure_under(Topic::Counter), None);
+    visitor.watch("burst", 1);
+    assert_eq!(visitor.failure_under(Topic::Bucket), None);
 
     visitor.dashboard.wait(10);
     for node in ["n1", "n2", "n3", "n4", "n5"] {

@@ -1,9 +1,9 @@
 //! The scene of failure detection: each node's own view of one that has failed.
 
-use super::cast::{Cast, all_nodes, capitalized};
+use super::cast::{Cast, all_nodes};
 use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look, Trail};
-use crate::format::counted;
+use crate::format::{capitalized, counted};
 use crate::live::model::labels::short;
 use rumormill_api::demo::Action;
 use rumormill_core::Status;

@@ -1,4 +1,4 @@
-//! Tests the scene of a room, with two nodes and three phones.
+//! Tests the scene of a room.
 
 use super::gossip_tests::scene_of;
 use super::scenes::Subject;
@@ -8,12 +8,13 @@ use crate::live::model::sources::gossip::Focus;
 use crate::live::model::sources::queries::Demand;
 use crate::live::model::sources::write_route::HOP_MS;
 use crate::live::model::state::View;
-use rumormill_api::ArrivalView;
-use rumormill_api::demo::gossip::Topic;
+use rumormill_api::demo::gossip::{DemoStatus, Topic};
 use rumormill_api::room::{Arrival, PhoneNumber, PhoneReport, RUMOR_KEY, Rumor};
 use rumormill_api::sample::WriteId;
-use rumormill_core::Status;
+use rumormill_api::{ArrivalView, MemberView};
+use rumormill_core::rng::Rng;
 use rumormill_core::store::ChangeCause;
+use rumormill_core::{NodeId, Status};
 
 struct Room {
     view: View,
@@ -21,22 +22,35 @@ struct Room {
 }
 
 impl Room {
+    /// Creates a room with two nodes and three phones.
     fn new() -> Self {
-        // Beyond a split, a phone is marked as down although it reports.
-        let phone = |name| changed(member(name, Status::Down), |phone| phone.address = None);
-        let members =
-            vec![own("n1"), member("n2", Status::Alive), phone("tab-a"), phone("tab-b"), phone("tab-c")];
-        let mut room = Self { view: View::default(), now_ms: 0 };
-        room.view.apply(snapshot(1, status("n1", 1), members), 0);
+        // Beyond a split, a phone is marked as down or is not listed, although it reports.
+        let phone = |name, status| changed(member(name, status), |phone| phone.address = None);
+        let mut room = Self::of(vec![
+            own("n1"),
+            member("n2", Status::Alive),
+            phone("tab-a", Status::Alive),
+            phone("tab-b", Status::Down),
+        ]);
         for (phone, host) in [("tab-a", "n2"), ("tab-b", "n1"), ("tab-c", "n2")] {
             room.report(phone, host, None);
         }
         room
     }
 
+    fn of(members: Vec<MemberView>) -> Self {
+        let mut view = View::default();
+        view.apply(snapshot(1, status("n1", 1), members), 0);
+        view.queries.gossip.has_room = true;
+        Self { view, now_ms: 0 }
+    }
+
     fn report(&mut self, phone: &str, host: &str, arrival: Option<Arrival>) {
-        let audience = self.view.queries.gossip.audience.get_or_insert_default();
-        audience.record(id(phone), PhoneReport { host: id(host), arrival }, self.now_ms * 1_000);
+        self.record(id(phone), PhoneReport { host: id(host), start: 0, arrival });
+    }
+
+    fn record(&mut self, phone: NodeId, report: PhoneReport) {
+        self.view.queries.gossip.audience.get_or_insert_default().record(phone, report, self.now_ms * 1_000);
     }
 
     /// The first phone starts a rumor, and both nodes receive it.
@@ -72,7 +86,7 @@ fn phones_are_named_and_grouped_by_their_hosts() {
     let scene = Room::new().scene();
     assert_eq!(scene.headline, "2 nodes and 3 phones");
     let phones: Vec<_> = scene.nodes[2..].iter().map(|node| (node.name.as_str(), node.device)).collect();
-    let phone = |host| Device::Phone { host: Some(host) };
+    let phone = |host| Device::Phone { host };
     assert_eq!(phones, [("Otter", phone(0)), ("Fig", phone(1)), ("Nova", phone(1))]);
 }
 
@@ -113,7 +127,7 @@ fn invented_names_in_a_report_are_not_shown() {
     let mut room = Room::new();
     room.report("tab-b", "graffiti", None);
     assert!(!format!("{:?}", room.scene()).contains("graffiti"));
-    room.report("tab-b", "graffiti", arrival(2, Some("graffiti")));
+    room.report("tab-b", "n1", arrival(2, Some("graffiti")));
     room.spread_rumor();
     let scene = room.scene();
     assert_eq!(scene.headline, "2 of 3 phones have heard it");
@@ -131,4 +145,138 @@ fn replay_does_not_repeat_the_wait_of_a_late_phone() {
     let route = room.view.queries.gossip.latest.as_ref().unwrap();
     assert!(route.stops.iter().any(|stop| stop.delay_us > 10_000_000), "{route:?}");
     assert!(route.replay.as_ref().unwrap().end_ms() <= room.now_ms + 3 * HOP_MS, "{route:?}");
+}
+
+#[test]
+fn other_topics_leave_the_phones_out() {
+    let room = Room::new();
+    let scene = scene_of(&room.view, Subject::Topic(Topic::Spread), 0, true);
+    assert_eq!(scene.headline, "2 nodes are gossiping");
+}
+
+/// The true state of a room with five nodes, of which n4 and n5 are beyond the split.
+#[derive(Default)]
+struct Truth {
+    phones: Vec<PhoneReport>,
+    /// The latest rumor on each side.
+    rumors: [Option<WriteId>; 2],
+    is_split: bool,
+    latest: Option<WriteId>,
+}
+
+fn side(host: &NodeId) -> usize {
+    usize::from(host.as_str() >= "n4")
+}
+
+fn phone_id(index: usize) -> NodeId {
+    id(&format!("tab-{index}"))
+}
+
+impl Truth {
+    fn act(&mut self, room: &mut Room, rng: &mut Rng, step: u32) {
+        let chosen = rng.below(self.phones.len().max(1) as u64) as usize;
+        match rng.below(6) {
+            _ if self.phones.is_empty() || rng.chance(250_000) => {
+                let seeds = PhoneNumber(self.phones.len() as u16).seeds(&[true; 5]);
+                let host = id(&format!("n{}", seeds[rng.below(2) as usize] + 1));
+                self.phones.push(PhoneReport { host, start: step, arrival: None });
+            }
+            0 | 1 => {
+                self.phones[chosen] =
+                    PhoneReport { host: self.phones[chosen].host.clone(), start: step, arrival: None }
+            }
+            2 | 3 => self.is_split = !self.is_split,
+            _ => {
+                let name = phone_id(chosen);
+                let write = WriteId { writer: writer(name.as_str()), sequence: step };
+                room.view.events.add_facts(&[change(
+                    room.now_ms * 1_000,
+                    RUMOR_KEY,
+                    ChangeCause::Write,
+                    name.as_str(),
+                    step,
+                )]);
+                self.rumors[side(&self.phones[chosen].host)] = Some(write.clone());
+                self.phones[chosen].arrival = Some(Arrival { write: write.clone(), from: None, rumor: None });
+                self.latest = Some(write);
+            }
+        }
+        if !self.is_split {
+            self.rumors = [self.latest.clone(), self.latest.clone()];
+        }
+        // Some phones are slow to receive their side's rumor.
+        for phone in &mut self.phones {
+            if let Some(write) = &self.rumors[side(&phone.host)]
+                && phone.arrival.as_ref().is_none_or(|arrival| arrival.write != *write)
+                && rng.chance(700_000)
+            {
+                phone.arrival =
+                    Some(Arrival { write: write.clone(), from: Some(phone.host.clone()), rumor: None });
+            }
+        }
+    }
+
+    /// Passes the phones' reports and the nodes' responses to the page, until its replay has ended.
+    fn show(&self, room: &mut Room) -> Scene {
+        let far_side = if self.is_split { vec![id("n4"), id("n5")] } else { Vec::new() };
+        room.view.queries.gossip.demo =
+            Some(DemoStatus { far_side, has_room: true, ..DemoStatus::default() });
+        for _ in 0..8 {
+            room.now_ms += 3_000;
+            for (index, report) in self.phones.iter().enumerate() {
+                room.record(phone_id(index), report.clone());
+            }
+            room.scene();
+            let Some(route) = &mut room.view.queries.gossip.latest else { continue };
+            for node in ["n1", "n2", "n3", "n4", "n5"].map(id) {
+                let has_rumor = self.rumors[side(&node)].as_ref() == Some(&route.propagation.write);
+                let from = Some(route.writer().clone());
+                let at_us = has_rumor.then_some(room.now_ms * 1_000);
+                route.propagation.record(node, Ok(ArrivalView { at_us, from, ahead_us: None, within_us: 0 }));
+            }
+        }
+        room.scene()
+    }
+}
+
+#[test]
+fn count_and_colours_follow_the_phones_through_joins_reloads_splits_and_heals() {
+    for seed in 0..20 {
+        let mut rng = Rng::new(seed);
+        let others = ["n2", "n3", "n4", "n5"].map(|name| member(name, Status::Alive));
+        let mut room = Room::of([own("n1")].into_iter().chain(others).collect());
+        let entry = crate::live::fixtures::entry(RUMOR_KEY, 1);
+        room.view.entries.insert((entry.key.clone(), entry.kind), entry);
+        let mut truth = Truth::default();
+        for step in 1..=30 {
+            truth.act(&mut room, &mut rng, step);
+            let scene = truth.show(&mut room);
+            let context = format!("seed {seed}, step {step}: {}", scene.headline);
+            let mut heard_count = 0;
+            for (number, phone) in (0..).zip(&truth.phones) {
+                let has_rumor = phone
+                    .arrival
+                    .as_ref()
+                    .is_some_and(|arrival| Some(&arrival.write) == truth.latest.as_ref());
+                let drawn =
+                    scene.nodes.iter().find(|node| node.name == PhoneNumber(number).name()).expect(&context);
+                assert_eq!(drawn.look != Look::Hollow, has_rumor, "{context}: {drawn:?}");
+                heard_count += usize::from(has_rumor);
+            }
+            let start =
+                if truth.latest.is_some() { format!("{heard_count} of") } else { "5 nodes and".to_owned() };
+            assert!(
+                scene.headline.starts_with(&format!("{start} {} phone", truth.phones.len())),
+                "{context}"
+            );
+            let is_far = |index: usize| match scene.nodes[index].device {
+                Device::Phone { host } => host >= 3,
+                Device::Server => index >= 3,
+            };
+            assert!(
+                !truth.is_split || scene.trails.iter().all(|trail| is_far(trail.from) == is_far(trail.to)),
+                "{context}"
+            );
+        }
+    }
 }

@@ -1,33 +1,29 @@
 //! The scene of one write: its replay, its lasting trail, and its result.
 
-use super::cast::{Cast, Hop, all_nodes, capitalized};
+use super::cast::{Cast, Hop, all_nodes};
 use super::value_scene::{describe_value, label};
 use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look};
-use crate::format::{counted, span};
+use crate::format::{capitalized, counted, span};
 use crate::live::model::labels::short;
 use crate::live::model::sources::propagation::is_notable_error;
 use crate::live::model::sources::write_route::Measurement;
 use crate::live::model::values::shown_key;
-use rumormill_core::NodeId;
 
 /// The label of the node at which a route starts.
 pub(super) const WRITER_MARK: &str = "•";
 
 /// Draws the route of a write. With `shows_values`, the nodes that it has reached contain their values.
 pub(super) fn draw(cast: &mut Cast<'_>, route: &Measurement, shows_values: bool) {
-    let arrival_ms = |member: &NodeId| match &route.replay {
-        Some(replay) => replay.arrivals_ms.get(member).copied(),
-        None => (member == route.writer()).then_some(route.propagation.since_ms),
-    };
     for index in 0..cast.rows.len() {
         if cast.is_running(index) {
-            draw_node(cast, route, index, arrival_ms(&cast.rows[index].id), shows_values);
+            draw_node(cast, route, index, route.shown_ms(&cast.rows[index].id), shows_values);
         }
     }
     for stop in &route.stops {
         let arrival = route.propagation.arrival(&stop.node);
-        let (Some(from), Some(arrival), Some(arrival_ms)) = (&stop.sender, arrival, arrival_ms(&stop.node))
+        let (Some(from), Some(arrival), Some(arrival_ms)) =
+            (&stop.sender, arrival, route.shown_ms(&stop.node))
         else {
             continue;
         };
@@ -66,9 +62,7 @@ fn draw_node(
     let write = &route.propagation;
     let is_reached = arrival_ms.is_some_and(|arrival_ms| arrival_ms <= cast.shown_ms);
     let response = write.responses.get(member);
-    // A phone reports each arrival itself.
-    let is_phone = cast.state.audience.as_ref().is_some_and(|audience| audience.phone(member).is_some());
-    let is_pending = response.is_none() && (is_phone || (!route.has_ended && route.members.contains(member)));
+    let is_pending = response.is_none() && !route.has_ended && route.members.contains(member);
     if !is_reached && !is_pending && !matches!(response, Some(Ok(_))) {
         cast.mark_unknown(index, response.and_then(|response| response.as_ref().err()));
         return;

@@ -1,9 +1,9 @@
 //! Selects the scene that a tab shows.
 
-use super::cast::{Cast, all_nodes, capitalized};
+use super::cast::{Cast, all_nodes};
 use super::{health_scene, room_scene, route_scene, state_scene, value_scene};
 use crate::draw::stage::{Look, Moment, Scene};
-use crate::format::counted;
+use crate::format::{capitalized, counted};
 use crate::live::model::nodes_tab::members::MemberRow;
 use crate::live::model::overview_tab::summary::Summary;
 use crate::live::model::state::View;
@@ -22,7 +22,7 @@ pub enum Subject<'a> {
 
 pub fn gossip_scene(view: &View, rows: &[MemberRow], subject: Subject<'_>, moment: Moment) -> Scene {
     if subject == Subject::Topic(Topic::Room) && view.is_current() {
-        return room_scene::scene(view, moment);
+        return room_scene::scene(view, rows, moment);
     }
     let mut cast = Cast::new(view, rows, moment);
     match (subject, &view.queries.gossip.latest) {

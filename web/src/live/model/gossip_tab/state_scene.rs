@@ -1,10 +1,10 @@
 //! The scene of an application's own state. The page cannot interpret that state, so it compares hashes.
 
-use super::cast::{Cast, Hop, all_nodes, capitalized};
+use super::cast::{Cast, Hop, all_nodes};
 use super::value_scene::LABEL_CHARS_MAX;
 use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look};
-use crate::format::counted;
+use crate::format::{capitalized, counted};
 use rumormill_api::sample::{SampledEntry, SampledValue};
 use rumormill_core::sort::sort_by;
 

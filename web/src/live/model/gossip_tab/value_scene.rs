@@ -1,13 +1,13 @@
 //! The scenes in which each node contains its own value of a key: the token bucket, the counter and the configuration.
 
-use super::cast::{Cast, Hop, all_nodes, capitalized};
+use super::cast::{Cast, Hop, all_nodes};
 use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look};
-use crate::format::{bytes, counted, listed};
+use crate::format::{bytes, capitalized, counted, listed};
 use crate::live::model::labels::short;
 use crate::live::model::sources::key_history::Change;
 use crate::live::model::sources::write_route::HOP_MS;
-use crate::live::model::values::{is_sensitive, summary_text};
+use crate::live::model::values::summary_text;
 use rumormill_api::demo::gossip::{Experiment, FIRST_VALUE, LAST_VALUE, Topic};
 use rumormill_api::sample::{SampledEntry, SampledValue};
 
@@ -45,7 +45,13 @@ pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) 
         let entry = change.and_then(|change| change.entry.as_ref());
         let node = &mut cast.scene.nodes[index];
         node.look = entry.map_or(Look::Hollow, |entry| values.look(entry));
-        node.label = entry.map(|entry| label(key, entry)).unwrap_or_default();
+        node.label = match entry {
+            Some(entry) if topic == Some(Topic::Bucket) && values.progress(entry) == Some(0) => {
+                "0".to_owned()
+            }
+            Some(entry) => label(key, entry),
+            None => String::new(),
+        };
         node.description = describe_value(key, entry);
         if let Some(change) = change {
             cast.add_ripple(index, change.shown_ms);
@@ -64,6 +70,11 @@ pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) 
             ("The key cannot be read".to_owned(), capitalized(reason))
         }
         _ if values.shown.is_empty() => ("Reading the nodes…".to_owned(), String::new()),
+        None if values.groups.is_empty()
+            && let Some(doubt) = cast.view.doubt() =>
+        {
+            ("The value is unknown".to_owned(), doubt)
+        }
         Some(Topic::Bucket) => values.narrate_bucket(cast),
         Some(Topic::Counter) => values.narrate_counter(),
         Some(Topic::Config) => values.narrate_config(),
@@ -300,7 +311,7 @@ impl<'a> Values<'a> {
             Some(group) => {
                 let describe_loss = |count| {
                     let missing = counted(count, "increment is", "increments are");
-                    format!("{missing} missing; a crash loses those that a node has not sent")
+                    format!("{missing} missing: lost unsent in a crash, or subtracted by a client")
                 };
                 let detail = self.lost_count().map(describe_loss).unwrap_or_default();
                 (format!("The sum is {} on {}", group.text, all_nodes(node_count)), detail)
@@ -374,8 +385,7 @@ pub(super) fn describe_value(key: &str, entry: Option<&SampledEntry>) -> String 
 
 fn text(key: &str, entry: &SampledEntry) -> String {
     let text = match &entry.value {
-        _ if is_sensitive(key) => return "••••••".to_owned(),
-        SampledValue::Json(value) => summary_text(value),
+        SampledValue::Json(value) => summary_text(key, value),
         SampledValue::Large { bytes: count } => return bytes(*count),
     };
     match text.char_indices().nth(TEXT_CHARS_MAX) {

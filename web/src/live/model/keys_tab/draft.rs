@@ -144,7 +144,7 @@ impl Draft {
 
     /// Returns a warning if the key holds another kind of value, in which case the node will reject
     /// the write.
-    fn kind_mismatch(&self, view: &View) -> Option<String> {
+    pub fn kind_mismatch(&self, view: &View) -> Option<String> {
         let key = self.effective_key(view);
         let operations = [
             (Kind::Register, Operation::Set),
@@ -259,12 +259,12 @@ impl Draft {
                     let change = match &now.reading {
                         None => "It was deleted or has expired.".to_owned(),
                         Some((value, true)) => {
-                            format!("It now has a TTL, and this value:\n{}", summary_text(value))
+                            format!("It now has a TTL, and this value:\n{}", summary_text(&key, value))
                         }
                         Some((value, _)) if expired => {
-                            format!("It now has no TTL, and this value:\n{}", summary_text(value))
+                            format!("It now has no TTL, and this value:\n{}", summary_text(&key, value))
                         }
-                        Some((value, _)) => format!("It now has this value:\n{}", summary_text(value)),
+                        Some((value, _)) => format!("It now has this value:\n{}", summary_text(&key, value)),
                     };
                     *known_values = vec![now];
                     return Err(format!(

@@ -10,8 +10,7 @@ use crate::live::model::sources::replicas::Replica;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::causes::is_browser_tab;
 use rumormill_api::inventory::MachineState;
-use rumormill_api::{CapacityLevel, MemberView, OutboundPeerView};
-use rumormill_core::engine::SyncState;
+use rumormill_api::{CapacityLevel, ConditionKind, MemberView, NodeCondition, OutboundPeerView, SyncView};
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status, sort::sort_by};
 
@@ -76,10 +75,8 @@ impl From<Health> for State {
 /// variants that need the most attention sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SyncStatus {
-    /// The member's first sync ended without all data.
-    Incomplete,
-    /// The member's first sync is running.
-    Syncing,
+    /// The member states this condition, in which its writes prove nothing.
+    Unwell(ConditionKind),
     /// The member had seen this many fewer writes than the connected node.
     Behind(u64),
     /// The member had seen this many more writes than the connected node.
@@ -102,8 +99,7 @@ impl SyncStatus {
     pub fn label(self) -> String {
         let writes = |count: u64| counted(count as usize, "write", "writes");
         match self {
-            Self::Incomplete => "incomplete".to_owned(),
-            Self::Syncing => "syncing".to_owned(),
+            Self::Unwell(kind) => kind.to_string(),
             Self::Behind(count) => format!("{} behind", writes(count)),
             Self::Ahead(count) => format!("{} ahead", writes(count)),
             Self::Diverged => "diverged".to_owned(),
@@ -121,6 +117,8 @@ pub struct MemberRow {
     /// Whether this member is the connected node.
     pub is_self: bool,
     pub is_browser_tab: bool,
+    /// Whether the member is a browser tab in a demo with a room. Only the room's own page counts and draws it.
+    pub is_phone: bool,
     pub is_outbound_only: bool,
     /// The members to which a running outbound-only member keeps links.
     pub hubs: Vec<NodeId>,
@@ -133,6 +131,8 @@ pub struct MemberRow {
     /// Time for which the connected node has been waiting for a response from the member, in milliseconds.
     pub unanswered_ms: Option<u64>,
     pub sync: SyncStatus,
+    /// The condition of a running member that has reported its status.
+    pub condition: Option<NodeCondition>,
     /// The number of active members and the total number of members in this member's list.
     pub peers: Option<MemberCounts>,
     /// Age of the member's last status report, in milliseconds.
@@ -172,7 +172,7 @@ impl MemberRow {
     /// Returns `true` if the member counts towards the size of the cluster. Members that have left do not, nor
     /// do browser nodes that are down, because closing a tab is routine.
     pub fn is_expected(&self) -> bool {
-        self.health.is_up() || (self.health != Health::Left && !self.is_browser_tab)
+        !self.is_phone && (self.health.is_up() || (self.health != Health::Left && !self.is_browser_tab))
     }
 
     /// Returns `true` for a browser node that is down or has left. It is hidden by default.
@@ -188,6 +188,15 @@ impl MemberRow {
         let has_incident =
             log.all.iter().any(|record| record.view.node == self.id && record.view.service.is_none());
         self.health == Health::Left && log.is_loaded() && has_incident && log.of_member(&self.id).is_none()
+    }
+
+    /// Completes the sentence "The node is …" if it is not well, or not in sync.
+    pub fn sync_problem(&self) -> Option<String> {
+        match self.sync {
+            SyncStatus::Unwell(_) => self.condition.as_ref().map(NodeCondition::statement),
+            sync if sync < SyncStatus::Unknown => Some(format!("not in sync ({})", sync.label())),
+            _ => None,
+        }
     }
 
     pub fn needs_attention(&self) -> bool {
@@ -272,10 +281,16 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         hubs.extend(seen.hubs().into_iter().filter_map(|name| NodeId::new(name).ok()));
     }
     let site = hubs.iter().find_map(|hub| site_reported_by(hub, &seen.id, view, now_ms));
+    let condition = match running {
+        _ if seen.is_self => Some(view.condition()),
+        Some(details) => Some(details.sync.as_ref().map_or(NodeCondition::UNKNOWN, SyncView::condition)),
+        None => None,
+    };
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
         is_browser_tab: is_browser_tab(seen),
+        is_phone: is_browser_tab(seen) && view.queries.gossip.has_room,
         is_outbound_only: seen.is_outbound_only(),
         hubs,
         health,
@@ -283,12 +298,12 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         incarnation: seen.incarnation.0,
         is_linked: seen.linked,
         unanswered_ms,
-        sync: match running.and_then(|details| details.sync.as_ref()).map(|sync| sync.state) {
+        sync: match &condition {
             _ if !health.is_up() => SyncStatus::Unknown,
-            Some(SyncState::Incomplete) => SyncStatus::Incomplete,
-            Some(SyncState::Syncing) => SyncStatus::Syncing,
+            Some(condition) if !condition.is_well() => SyncStatus::Unwell(condition.kind),
             _ => sync_status(seen, queried, view),
         },
+        condition,
         peers: match own {
             Some(own) => {
                 let active = own.members.iter().filter(|(status, _)| status.is_active());

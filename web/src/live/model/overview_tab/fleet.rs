@@ -301,9 +301,7 @@ fn node_findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Findin
         other => vec![plain(format!("The node is {}.", other.as_str()))],
     };
     findings.extend(row.warning.clone().map(plain));
-    if row.sync < SyncStatus::Unknown {
-        findings.push(plain(format!("The node is not in sync ({}).", row.sync.label())));
-    }
+    findings.extend(row.sync_problem().map(|problem| plain(format!("The node is {problem}."))));
     let mut failing = view.instances().iter().filter(|instance| {
         instance.node == row.id
             && (instance.health != rumormill_core::Health::Up || instance.maintenance.is_some())

@@ -63,7 +63,7 @@ impl LostWrites {
 impl Write {
     fn describe(&self) -> String {
         let Some(entry) = &self.entry else { return format!("the delete of “{}”", self.key) };
-        let mut value = summary_text(&entry.value);
+        let mut value = summary_text(&self.key, &entry.value);
         if let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX) {
             value.replace_range(end.., "…");
         }

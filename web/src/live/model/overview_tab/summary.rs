@@ -6,6 +6,7 @@ use crate::live::model::nodes_tab::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::services::Counts;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
+use rumormill_api::ConditionKind;
 use rumormill_api::causes::{self, Cause, Group, Input};
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
@@ -92,9 +93,20 @@ impl Summary {
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
             // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
             nodes(Severity::Warning, "with fanout 0", &|row| row.health.is_up() && row.fanout == Some(0)),
-            nodes(Severity::Warning, "out of sync", &|row| row.sync < SyncStatus::Unknown),
+            nodes(Severity::Warning, "out of sync", &|row| {
+                row.sync < SyncStatus::Unknown && !matches!(row.sync, SyncStatus::Unwell(_))
+            }),
         ];
-        let all = failures.chain(rollouts).chain(drift).chain(unknown_drift).chain(unchecked);
+        // These two conditions usually follow from an incident, which says more.
+        let has_failure = groups.iter().any(Group::needs_attention);
+        let unwell = expected().filter_map(|row| match row.sync {
+            SyncStatus::Unwell(ConditionKind::CutOff | ConditionKind::Held) if has_failure => None,
+            SyncStatus::Unwell(kind) => {
+                Some(Problem { severity: Severity::Warning, text: format!("{} is {kind}", short(&row.id)) })
+            }
+            _ => None,
+        });
+        let all = failures.chain(unwell).chain(rollouts).chain(drift).chain(unknown_drift).chain(unchecked);
         let (mut problems, lesser): (Vec<_>, Vec<_>) =
             all.partition(|problem| problem.severity == Severity::Critical);
         problems.extend(lesser);

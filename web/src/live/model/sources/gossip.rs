@@ -74,6 +74,8 @@ pub struct GossipState {
     pub key_error: Option<String>,
     /// `None` unless the cluster is a demo in one process.
     pub demo: Option<DemoStatus>,
+    /// Whether a sample has ever shown a room.
+    pub has_room: bool,
     /// The reports of the phones in the demo's room.
     pub audience: Option<Audience>,
     pub latest: Option<Measurement>,
@@ -179,6 +181,7 @@ impl GossipState {
             self.demo = Some(demo);
         }
         if let Some(room) = sample.room.take() {
+            self.has_room = true;
             self.audience = Some(room);
         }
         if let Some(latest) = &mut self.latest {
@@ -227,9 +230,13 @@ impl GossipState {
         self.demo.as_ref().is_some_and(|demo| demo.stopped.contains(member))
     }
 
-    /// Returns `true` if the demo's split separates two members.
+    /// Returns `true` if the demo's split separates two members. A phone is on the side of its host.
     pub fn are_separated(&self, one: &NodeId, other: &NodeId) -> bool {
-        self.demo.as_ref().is_some_and(|demo| demo.far_side.contains(one) != demo.far_side.contains(other))
+        let is_far = |member: &NodeId| {
+            let host = self.audience.as_ref().and_then(|audience| audience.phone(member)?.host.as_ref());
+            self.demo.as_ref().is_some_and(|demo| demo.far_side.contains(host.unwrap_or(member)))
+        };
+        is_far(one) != is_far(other)
     }
 
     /// Returns the strategy that all responding members use.
@@ -340,13 +347,15 @@ impl GossipState {
         self.demo.as_ref()?.writes.iter().find(|announced| announced.write == *write)
     }
 
-    /// Adds the arrivals that the phones of a room have reported.
+    /// Sets the arrivals of a room's phones to their latest reports.
     fn record_phones(&self, propagation: &mut Propagation) {
         for phone in self.audience.iter().flat_map(Audience::phones) {
             if let Some(ReportedArrival { arrival, at_us }) = phone.arrival_of(&propagation.write) {
                 let from = arrival.from.clone();
                 let view = ArrivalView { at_us: Some(*at_us), from, ahead_us: None, within_us: 0 };
                 propagation.record(phone.id.clone(), Ok(view));
+            } else {
+                propagation.responses.remove(&phone.id);
             }
         }
     }

@@ -76,6 +76,8 @@ pub struct Cluster<'a> {
     pub members: Vec<&'a MemberView>,
     /// Without a store, the nodes respond only with samples and with the member list.
     pub has_store: bool,
+    /// Whether the connected node's updates contain its condition.
+    pub states_condition: bool,
     /// Whether the dashboard still lists members that the connected node has purged.
     pub has_purged_members: bool,
     pub events: &'a EventLog,
@@ -227,7 +229,9 @@ impl Queries {
             self.lost_writes.former_writers().map(|writer| (Query::Received(writer.clone()), FAST_MS)),
         );
         // Updates do not report purged members, but the node's member list reveals them.
-        due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
+        if cluster.has_purged_members || !cluster.states_condition {
+            due.push((Query::Report(own.clone()), REPORT_MS));
+        }
         let is_awaited = |id: &NodeId| {
             demand.propagation && self.propagation.as_ref().is_some_and(|current| current.is_due(id, now_ms))
         };
@@ -241,9 +245,13 @@ impl Queries {
         if let Some(focus) = demand.gossip {
             due.extend(self.gossip_queries(focus, now_ms));
         }
-        if demand.reports {
-            due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
-        }
+        // Every tab names a member that is not well, and must notice its recovery.
+        let is_unwell = |id: &NodeId| {
+            let sync = self.reports.get(id).and_then(|report| report.details.as_ref()?.sync.as_ref());
+            sync.is_some_and(|sync| !sync.condition().is_well())
+        };
+        let reporters = ids().filter(|id| demand.reports || is_unwell(id));
+        due.extend(reporters.map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
 
         due.retain(|(query, _)| cluster.has_store || matches!(query, Query::Sample(_) | Query::Report(_)));
         self.pending.retain(|_, query| {

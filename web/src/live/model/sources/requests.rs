@@ -17,6 +17,8 @@ pub struct WriteRequest {
     /// Time of the request, in milliseconds on the browser's clock.
     pub at_ms: u64,
     pub outcome: Outcome,
+    /// Whether the request has set a register that has had another value since.
+    pub is_superseded: bool,
 }
 
 impl WriteRequest {
@@ -68,6 +70,7 @@ impl Requests {
             command: command.clone(),
             at_ms: now_ms,
             outcome: Outcome::Pending,
+            is_superseded: false,
         });
         Request::new(id, command)
     }
@@ -87,6 +90,18 @@ impl Requests {
                 Reply::Shown(_) => Outcome::Rejected("unexpected response".to_owned()),
                 Reply::Refused(reason) => Outcome::Rejected(reason),
             };
+        }
+    }
+
+    /// Notes a new value on the connected node.
+    pub fn on_value(&mut self, entry: &EntryView) {
+        for request in &mut self.requests {
+            if let (Command::Set { key, .. }, Outcome::Done { entry: written, .. }) =
+                (&request.command, &request.outcome)
+                && *key == entry.key
+            {
+                request.is_superseded = written.value != entry.value;
+            }
         }
     }
 

@@ -104,6 +104,14 @@ impl Measurement {
         &self.propagation.write.writer.node
     }
 
+    /// Returns the time at which the stage shows the write on `member`, in milliseconds.
+    pub fn shown_ms(&self, member: &NodeId) -> Option<u64> {
+        match &self.replay {
+            Some(replay) => replay.arrivals_ms.get(member).copied(),
+            None => (member == self.writer()).then_some(self.propagation.since_ms),
+        }
+    }
+
     /// Takes new responses into account. The measurement ends once no further arrival is expected.
     pub fn advance(&mut self, now_ms: u64) {
         let is_awaited = |member: &NodeId| match self.propagation.responses.get(member) {

@@ -13,8 +13,9 @@ use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
 use rumormill_agent::backup::{BackupKey, RestoreOptions, RestoreReport};
+use rumormill_api::access::claimed_role;
 use rumormill_api::rollouts::AbortedRollouts;
-use rumormill_api::{StatusView, SyncView};
+use rumormill_api::{Role, StatusView, SyncView};
 use rumormill_node::SyncState;
 use rumormill_node::client::Client;
 use serde_json::json;
@@ -47,6 +48,14 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     if is_scoped && !is_import {
         eprintln!(
             "note: a scoped token restores as --import does, and holds back no node; rebuild a cluster with another token"
+        );
+    }
+    if args.dry_run
+        && let Some(role) =
+            args.target.token.as_deref().and_then(claimed_role).filter(|role| *role < Role::Write)
+    {
+        eprintln!(
+            "warning: the restore itself would fail, because a token with the role {role} cannot write"
         );
     }
     let options = RestoreOptions {

@@ -6,7 +6,6 @@ use rumormill_api::inventory::abbreviate;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
 use rumormill_api::{IncidentList, InstanceView, MemberList, StatusView};
-use rumormill_core::Status;
 use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
@@ -25,21 +24,20 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// on a node that is not ready.
 pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<String> {
     let sync = status.sync.as_ref();
-    let is_held = sync.is_some_and(|sync| sync.held_by.is_some());
     let lacks_data = sync.is_some_and(|sync| sync.state != SyncState::Synced);
     let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status, lacks_data)).await {
         Ok(Ok(lines)) => lines,
         Ok(Err(error)) => vec![format!("unknown: {error}")],
         Err(_) => vec!["unknown: the node did not list its instances in time".to_owned()],
     };
-    if status.status == Status::Joining && !is_held {
-        lines.insert(
-            0,
-            "unknown: the node has not reached another member; the `connect` lines and its log show the cause".to_owned(),
-        );
-    }
     if lines.is_empty() {
-        return vec!["none".to_owned()];
+        let condition = status.condition();
+        let line = if condition.is_well() {
+            "none".to_owned()
+        } else {
+            format!("unknown: the node is {}", condition.kind)
+        };
+        return vec![line];
     }
     if lines.len() > LINES_MAX {
         let omitted = lines.split_off(LINES_MAX);

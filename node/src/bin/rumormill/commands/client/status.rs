@@ -7,9 +7,7 @@ use crate::support::output::{print, replace_control_characters};
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::{
     CapacityLevel, CapacityView, DiskView, DnsView, OutboundPeerView, Protection, StatusView, StoreView,
-    SyncView,
 };
-use rumormill_node::SyncState;
 use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
 use std::time::Duration;
@@ -59,7 +57,10 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("members", members.join(", ")),
         ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
         ("capacity", capacity),
-        ("sync", status.sync.as_ref().map_or_else(|| "not reported".to_owned(), describe_sync)),
+        (
+            "sync",
+            status.sync.as_ref().map_or_else(|| "not reported".to_owned(), |sync| sync.state.to_string()),
+        ),
         ("repair", describe_repair(store)),
         ("disk", describe_disk(&status)),
         ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
@@ -75,16 +76,15 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let client = client.accepting_partial_data(true);
     let incidents = incidents::incident_lines(&client, &status).await;
-    let rows =
-        incidents.into_iter().map(|line| ("incident", line)).chain(connection_warnings(&status)).chain(rows);
+    let rows = incidents.into_iter().map(|line| ("incident", line)).chain(health_rows(&status)).chain(rows);
     let rows = rows.chain(status.leaves.map(|count| ("leaves", format!("{count} connected"))));
     let rows = rows.chain(status.outbound_peers.iter().map(|site| ("site", describe_site(site))));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
-/// Returns the rows for misconfigurations, for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
-fn connection_warnings(status: &StatusView) -> Vec<(&'static str, String)> {
-    let mut rows = Vec::new();
+/// Returns the rows for the node's condition, for misconfigurations, for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
+fn health_rows(status: &StatusView) -> Vec<(&'static str, String)> {
+    let mut rows = vec![("condition", replace_control_characters(&status.condition().statement()))];
     for warning in &status.warnings {
         rows.push(("WARNING", replace_control_characters(warning)));
     }
@@ -161,18 +161,6 @@ fn describe_disk(status: &StatusView) -> String {
         }
         Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
         Some(DiskView { commits, .. }) => format!("{commits} commits"),
-    }
-}
-
-fn describe_sync(sync: &SyncView) -> String {
-    match sync.state {
-        SyncState::Incomplete => format!(
-            "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
-        ),
-        _ if let Some(remedy) = sync.remedy() => format!("{sync}; {remedy}"),
-        _ if sync.may_lack_data => format!("{sync}; DATA MAY BE MISSING, do not restart other nodes"),
-        _ if sync.no_seed_reached => format!("{sync}; no seed has responded"),
-        _ => sync.to_string(),
     }
 }
 
