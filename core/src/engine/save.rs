@@ -110,7 +110,7 @@ impl<S: State> Engine<S> {
         let is_retired = |member: &Member| {
             !member.status.is_active() && retired.iter().any(|other| other.address == member.address)
         };
-        let others = self.other_nodes().filter(|member| !is_retired(member));
+        let others = self.other_nodes().filter(|member| !is_retired(member) && !self.is_forgotten(member));
         let (mut departed, remaining): (Vec<&Member>, Vec<&Member>) =
             others.partition(|member| matches!(member.status, Status::Leaving | Status::Left));
         if !remaining.is_empty() {

@@ -1,7 +1,7 @@
 //! A node knows which of its peers it is cut off from, also after a restart.
 
 use crate::merge::start_from_disk;
-use crate::net::{Net, address, config};
+use crate::net::{Net, address, config, id};
 use rumormill_core::{Address, Duration, Engine, Store, Tuning};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -72,4 +72,16 @@ fn down_members_are_missing_only_if_no_other_is_active() {
     assert_missing(&mut net, "a", &[]);
     net.kill("b");
     assert_missing(&mut net, "a", &["b", "c"]);
+}
+
+#[test]
+fn forgotten_member_is_not_saved() {
+    let mut net = Net::joined(&NAMES, Tuning::default());
+    net.kill("c");
+    assert_missing(&mut net, "a", &[]);
+    net.command("a", |engine, now| engine.forget(&id("c"), now)).expect("the member is down");
+    net.run(Duration::from_secs(2));
+    for (name, other) in [("a", "b"), ("b", "a")] {
+        assert_eq!(net.engine(name).contacts(), [address(other)]);
+    }
 }

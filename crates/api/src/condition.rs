@@ -13,7 +13,7 @@ pub struct NodeCondition {
     /// Absent if the node is well. The wording can change in any version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// What an operator can do. Absent if the node is well. The wording can change in any version.
+    /// The steps that an operator can take. Absent if the node is well. The wording can change in any version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
 }

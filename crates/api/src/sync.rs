@@ -13,7 +13,7 @@ pub const PARTIAL_DATA_HEADER: &str = "rumormill-partial-data";
 const NAMED_PEERS_MAX: usize = 8;
 
 const RETRY: &str = "retry later or use another node";
-const RECONNECT: &str = "see the connection errors in `rumormill status`";
+const RECONNECT: &str = "start the nodes that it dials, repair the network, or correct their addresses";
 
 /// Whether a node has received the data that its cluster had when the node started.
 #[non_exhaustive]
@@ -167,7 +167,9 @@ impl SyncView {
         view.stall = engine.replication_stall().map(StallView::from);
         view.missing_peers = engine.missing_peers();
         view.missing_peers.truncate(NAMED_PEERS_MAX);
-        view.misses_peers = !view.missing_peers.is_empty();
+        // No peer can dial an outbound-only node, so it also misses a hub that has left.
+        let lacks_hub = engine.is_outbound_only() && engine.linked_peers().is_empty();
+        view.misses_peers = lacks_hub || !view.missing_peers.is_empty();
         view.state_condition();
         view
     }
@@ -265,12 +267,16 @@ impl SyncView {
         }
         match self.missing_peers.as_slice() {
             _ if !misses_peers => NodeCondition::WELL,
-            [] => NodeCondition::new(ConditionKind::CutOff, "it cannot reach peers that it knows", RECONNECT),
+            [] => NodeCondition::new(
+                ConditionKind::CutOff,
+                "it has no connection to its hub, or to peers that it knows",
+                RECONNECT,
+            ),
             peers => NodeCondition::new(
                 ConditionKind::CutOff,
                 format!("it cannot reach its peers at {}", list(peers)),
-                "start them or repair the network; if they are permanently gone, run `rumormill forget` for each that is down, or \
-                 else `rumormill accept-loss`",
+                "start them or repair the network; if they are permanently gone, run `rumormill forget` for those that are \
+                 members, and `rumormill accept-loss` for the others",
             ),
         }
     }

@@ -1,5 +1,4 @@
-//! Keeps one gesture from acting twice. After the first action, another row or a confirmation can be under the pointer or have the
-//! focus.
+//! Keeps one gesture from acting twice. The first action can move another row or a confirmation under the pointer, or give it the focus.
 
 use super::Listener;
 use wasm_bindgen::JsCast;

@@ -238,17 +238,16 @@ impl<'a> Chart<'a> {
         let mut labels: Vec<Label> = Vec::new();
         for (index, line) in self.lines.iter().enumerate() {
             let mut dots = self.order.iter().map(|column| &line.dots[*column]);
-            if let Some((skipped, dot, theory)) =
-                dots.clone().rev().enumerate().find_map(|(at, dot)| Some((at, dot, dot.theory?)))
+            // A formula that ends before the right edge would get a label far from its curve. The point's card has its value.
+            let searched = if self.is_continuous { 1 } else { self.order.len() };
+            if let Some(theory) = dots.clone().rev().take(searched).find_map(|dot| dot.theory)
                 && labels.iter().all(|label| label.name != theory.label)
             {
-                // The label is at the right edge, even if the theory ends earlier.
-                let end = short_value(self.study.against(), &self.study.points[dot.point]);
                 labels.push(Label {
                     y: self.vertical.position(theory.value),
                     class: classes!("plot-label-theory", ink(index)),
                     name: theory.label.to_owned(),
-                    suffix: if skipped > 0 { format!(", at {end}") } else { String::new() },
+                    suffix: String::new(),
                 });
             }
             if let Some(dot) = dots.rfind(|dot| dot.summary.is_some()) {

@@ -58,6 +58,14 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
+    /// Returns `true` if a member has left and is about to be purged, as it is after [`forget`](Self::forget).
+    pub(in crate::engine) fn is_forgotten(&self, member: &Member) -> bool {
+        let remembered = self.config.tuning.forget_us;
+        member.status == Status::Left
+            && remembered > FORGET_AFTER
+            && self.inactive_for(&member.id, self.now) + FORGET_AFTER >= remembered
+    }
+
     /// Merges a member record and broadcasts it if it is new. Returns `true` if it was.
     pub(in crate::engine) fn merge_and_broadcast_member(
         &mut self,

@@ -16,7 +16,7 @@ const RESIDUE_NODES_MIN: u32 = 100;
 
 /// A test repeats the measurement of these figures.
 const ROUNDS_CAVEAT: &str = "The formulas omit a constant, and assume that a node passes a write on only in the next round. The engine can \
-    do so sooner: with 100 nodes, its push takes 10.8 rounds, that model takes 12.4, and the formula gives 11.2.";
+    do so sooner: with 100 nodes, its push takes 10.8 rounds, a model with that assumption takes 12.4, and the formula gives 11.2.";
 
 /// The value that a formula gives.
 #[derive(Debug, Clone, Copy, PartialEq)]

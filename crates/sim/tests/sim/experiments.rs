@@ -109,7 +109,7 @@ fn caveat_has_the_measured_difference_from_synchronous_rounds() {
     let (engine, model) =
         (mean(Measure::Rounds, &push, 60), theory::synchronous_rounds(Mode::Push, 100, 1_000));
     let figures = format!(
-        "takes {engine:.1} rounds, that model takes {model:.1}, and the formula gives {:.1}",
+        "takes {engine:.1} rounds, a model with that assumption takes {model:.1}, and the formula gives {:.1}",
         theory::push_rounds(100)
     );
     assert!(caveats(&[Measure::Rounds], &[push])[0].contains(&figures), "{figures}");

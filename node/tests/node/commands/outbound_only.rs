@@ -142,7 +142,8 @@ fn node_without_data_serves_no_keys_until_it_has_reached_a_hub() {
     let arguments = ["--outbound-only", "--join", &format!("http://{hub_address}")];
     let edge = Process::start("edge", "127.0.0.1:0", &arguments);
     let status = succeeds(&["status", "--url", &edge.url]);
-    assert!(status.starts_with("incident  unknown") && status.contains("\ncondition waiting ("), "{status}");
+    assert!(status.starts_with("incident  unknown"), "{status}");
+    assert!(status.contains("\ncondition waiting ("), "{status}");
     // The command waits for longer than an ordinary node takes to conclude that it is alone.
     fails(&["backup", "--url", &edge.url], 1, &["the node is waiting"]);
 
@@ -150,6 +151,12 @@ fn node_without_data_serves_no_keys_until_it_has_reached_a_hub() {
     hub.request(&["set", "colour", "blue"]);
     shows_hubs(&hub, "edge", &["hub"]);
     until("the key", || succeeds(&["backup", "--url", &edge.url]).contains("blue").then_some(()));
+
+    // A hub that has left is not down, but the node receives no writes without it.
+    hub.request(&["leave", "--force"]);
+    until("the node to be cut off", || {
+        succeeds(&["status", "--url", &edge.url]).contains("\ncondition cut off (").then_some(())
+    });
 }
 
 #[test]

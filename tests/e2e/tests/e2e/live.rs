@@ -407,6 +407,8 @@ async fn unreplicated_write_is_reported_as_lost_after_crash() {
     wait_for_value(&browser, "only-here", "yes").await;
     set_in_page(&browser, "db_password", "s3cr3t").await;
     wait_for_outcome(&browser, "done", "••••••").await;
+    wait_for_element(&browser, "[data-testid=live-secret-diff]:not([open])").await;
+    wait_for_script(&browser, "return document.body.innerText.includes('s3cr3t')", json!(false)).await;
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;

@@ -187,6 +187,8 @@ fn line(ring: &Ring, trail: &Trail) -> [Layer; 2] {
 fn message(ring: &Ring, dot: &Dot, tail_length: f32) -> [Layer; 2] {
     let curve = Curve::new(ring, dot.from, dot.to);
     let (color, radius, opacity) = match dot.color {
+        // Dots at rest form a row, and must not touch across a gap.
+        Some(color) if tail_length == 0.0 => (color, 4.0, 1.0),
         Some(color) => (color, (ring.node_radius * 0.28).clamp(3.0, 6.5), 1.0),
         None => (Color::ControlMessage, 2.2, 0.7),
     };

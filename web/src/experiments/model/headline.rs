@@ -3,7 +3,7 @@
 use super::results::{Dot, Line};
 use super::study::Study;
 use super::words::{figure, short_value, subject, value};
-use crate::format::{counted, listed};
+use crate::format::{capitalized, counted, listed};
 use rumormill_sim::experiment::{Measure, Setting};
 
 /// Returns the headline, or `None` if too few runs have finished.
@@ -17,7 +17,7 @@ pub fn headline(study: &Study, lines: &[Line<'_>]) -> Option<String> {
     } else {
         lowest_value(study, line)?
     };
-    Some(if line.name.is_empty() { capitalise(&sentence) } else { format!("{}: {sentence}", line.name) })
+    Some(capitalized(&if line.name.is_empty() { sentence } else { format!("{}: {sentence}", line.name) }))
 }
 
 /// Returns the sentence that counts the runs without a value, if there are any.
@@ -112,9 +112,4 @@ fn too_few_finish(line: &Line<'_>) -> Option<String> {
     let runs: usize = line.dots.iter().map(|dot| dot.spreads.len()).sum();
     let unfinished: u32 = line.dots.iter().map(Dot::unfinished).sum();
     (unfinished > 0).then(|| format!("{unfinished} of {runs} runs never finished"))
-}
-
-fn capitalise(sentence: &str) -> String {
-    let (first, rest) = sentence.split_at(1);
-    first.to_uppercase() + rest
 }

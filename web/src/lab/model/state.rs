@@ -241,13 +241,12 @@ impl Simulation {
         self.viewer.play_from(if is_preset { first_us.unwrap_or(0) } else { 0 });
     }
 
-    /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,
-    /// instead of jumping there.
+    /// Plays a simulation that was opened from a shared URL from its start, instead of jumping to the time in that URL.
     pub fn play_link(&mut self) {
         self.viewer.playback.playing = true;
         self.viewer.playback.slow_motion = true;
         self.viewer.playback.speed = REAL_TIME;
-        self.viewer.playback.pause_at_us = self.viewer.playback.seek_us.take();
+        self.viewer.playback.seek_us = None;
         self.viewer.playback.seek_event = None;
     }
 }

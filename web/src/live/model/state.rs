@@ -223,7 +223,7 @@ impl View {
         self.sync().map_or(NodeCondition::UNKNOWN, SyncView::condition)
     }
 
-    /// Returns a text such as "d is waiting", unless the connected node is well. What it lacks may then exist elsewhere.
+    /// Returns a text such as "d is waiting", unless the connected node is well. Other nodes may then have data that it lacks.
     pub fn doubt(&self) -> Option<String> {
         let condition = self.condition();
         let node = short(self.node()?);

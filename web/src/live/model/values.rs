@@ -123,7 +123,7 @@ pub fn escape_direction(text: &str) -> String {
     escaped
 }
 
-/// Returns `true` if a key's name suggests a secret. Only that key's own page shows its value unasked, in case the screen is shared.
+/// Returns `true` if a key's name suggests a secret. Only the editor shows its value unasked, in case the screen is shared.
 pub fn is_sensitive(key: &str) -> bool {
     let name = key.to_ascii_lowercase().replace(['_', '-'], "");
     ["secret", "password", "token", "credential", "apikey", "privatekey"]

@@ -3,7 +3,7 @@
 use crate::format::counted;
 use crate::live::api::Api;
 use crate::live::model::bundle::Bundle;
-use crate::live::model::values::{as_text, document, escape_direction, shown_key};
+use crate::live::model::values::{as_text, document, escape_direction, is_sensitive, shown_key};
 use crate::live::panel::bundle_files::BundleFiles;
 use crate::live::screen::Screen;
 use rumormill_api::diff::{self, Edit};
@@ -44,13 +44,21 @@ pub(in crate::live) fn between(
     }
 }
 
-/// Renders the differences between two values of `key`, each of which can be a bundle.
+/// Renders the differences between two values of `key`, each of which can be a bundle. A secret appears only on request.
 pub(in crate::live) fn of_key(
     bundle_api: Option<Api>,
     key: &str,
     old: Option<Json>,
     new: Option<Json>,
 ) -> Html {
+    let diff = unmasked(bundle_api, key, old, new);
+    if !is_sensitive(key) {
+        return diff;
+    }
+    html! { <details key={key} data-testid="live-secret-diff"><summary>{ "Show the secret values" }</summary>{ diff }</details> }
+}
+
+fn unmasked(bundle_api: Option<Api>, key: &str, old: Option<Json>, new: Option<Json>) -> Html {
     let old_bundle = old.as_ref().and_then(Bundle::parse);
     let new_bundle = new.as_ref().and_then(Bundle::parse);
     let title = match (&old_bundle, &new_bundle) {

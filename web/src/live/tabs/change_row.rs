@@ -3,7 +3,7 @@
 use crate::format::counted;
 use crate::live::api::{segment, use_get};
 use crate::live::model::keys_tab::changes::{Undo, common_prefix};
-use crate::live::model::values::{array_elements, is_sensitive, shown_key};
+use crate::live::model::values::{array_elements, shown_key};
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note};
 use crate::live::panel::diff;
@@ -32,11 +32,7 @@ pub(super) fn use_rows(screen: &Rc<Screen>) -> Rows {
 impl Rows {
     /// Renders a single change or a burst. `shows_diff` expands a single change initially.
     pub(super) fn row(&self, changes: &[&VersionView], shows_diff: bool) -> Html {
-        if let [change] = changes {
-            self.single(change, shows_diff && !is_sensitive(&change.key))
-        } else {
-            self.burst(changes)
-        }
+        if let [change] = changes { self.single(change, shows_diff) } else { self.burst(changes) }
     }
 
     fn single(&self, change: &VersionView, shows_diff: bool) -> Html {

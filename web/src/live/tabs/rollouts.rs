@@ -4,7 +4,7 @@ use crate::format::age;
 use crate::live::api::{Api, segment, use_get};
 use crate::live::model::link::Tab;
 use crate::live::model::sources::rollouts::failure_summary;
-use crate::live::model::values::{escape_direction, is_sensitive};
+use crate::live::model::values::escape_direction;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};
 use crate::live::panel::diff;
@@ -58,9 +58,7 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
     let checks = if rollout.unchecked { " · unchecked" } else { "" };
     let view = screen.view();
     let has_failed = rollout.state == RolloutState::Failed;
-    let shows_value = if is_sensitive(&rollout.key) && screen.link.tab != Tab::Keys {
-        false
-    } else if has_failed {
+    let shows_value = if has_failed {
         rollout.is_incident || screen.link.tab == Tab::Keys
     } else {
         is_running && screen.link.tab == Tab::Overview

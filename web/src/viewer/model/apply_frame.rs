@@ -72,9 +72,7 @@ impl Viewer {
             self.playback.target_us = (frame.now_us < target_us).then_some(target_us);
             self.playback.seeking_link &= self.playback.target_us.is_some();
         }
-        if self.playback.is_autoplay && self.latest.spread.complete_us.is_some()
-            || self.playback.pause_at_us.is_some_and(|us| us <= self.latest.now_us)
-        {
+        if self.playback.is_autoplay && self.latest.spread.complete_us.is_some() {
             self.playback.pause();
             needs_render = true;
         }

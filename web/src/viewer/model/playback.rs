@@ -9,8 +9,6 @@ pub struct Playback {
     /// Whether the default preset is playing automatically, as it does when a user who has already seen the
     /// tutorial opens the Lab.
     pub is_autoplay: bool,
-    /// The simulated time at which playback pauses automatically, in microseconds.
-    pub pause_at_us: Option<u64>,
     /// The simulated time that the worker has yet to reach to complete a seek, or a step of one gossip round.
     pub target_us: Option<u64>,
     /// The simulated time that the user wants to seek to, until that request has been sent to the worker.

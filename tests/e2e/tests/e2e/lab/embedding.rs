@@ -60,8 +60,10 @@ async fn run_with_a_dragged_node_can_be_embedded_cross_origin() {
 
     enter_embedded(&browser, &server, link.as_str().expect("the link is a string")).await;
     browser.text(".covered", |text| text.contains("50")).await;
-    until("the shared time", LIMIT, async || (clock(&browser).await >= 1.0).then_some(())).await;
-    browser.text("[data-playing=false]", |_| true).await;
+    until("the run to play beyond the shared time", LIMIT, async || {
+        (clock(&browser).await > 1.2).then_some(())
+    })
+    .await;
     // The status chip is hidden, so its text is empty.
     status(&browser, "").await;
 }

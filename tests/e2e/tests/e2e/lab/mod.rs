@@ -163,7 +163,11 @@ async fn time_bar_statistics_and_sweep_measure_a_write_alike() {
     click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
     let words = browser.slow_text(&by_testid("sweep-words"), |text| text.contains("seeds, 90%")).await;
-    assert_eq!((covered.as_str(), words.as_str()), ("", ""));
+    let seconds =
+        |text: &str| text.split(' ').find_map(|word| word.parse::<f64>().ok().filter(|_| word.contains('.')));
+    for text in [covered, words] {
+        assert!(seconds(&text).is_some_and(|seconds| (4.0..5.0).contains(&seconds)), "{text}");
+    }
     browser.assert_quiet_console().await;
 }
 

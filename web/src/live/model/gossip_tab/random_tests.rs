@@ -176,6 +176,10 @@ impl Trial {
                         "{node:?}"
                     );
                 }
+                // The value is from an earlier burst.
+                Topic::Bucket if node.label == "0" && node.look == Look::Hollow => {
+                    assert!(node.description.starts_with(&format!("value {};", truth.value)), "{node:?}");
+                }
                 _ => assert_eq!(node.label, truth.value, "{node:?}"),
             }
         }
