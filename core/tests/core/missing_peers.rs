@@ -76,7 +76,9 @@ fn down_members_are_missing_only_if_no_other_is_active() {
 
 #[test]
 fn forgotten_member_is_not_saved() {
-    let mut net = Net::joined(&NAMES, Tuning::default());
+    // The command backdates the departure by this time, so the clock must have run for longer.
+    let mut net = Net::joined(&NAMES, Tuning { forget_us: Duration::from_secs(300), ..Tuning::default() });
+    net.run(Duration::from_secs(300));
     net.kill("c");
     assert_missing(&mut net, "a", &[]);
     net.command("a", |engine, now| engine.forget(&id("c"), now)).expect("the member is down");

@@ -160,7 +160,6 @@ async fn time_bar_statistics_and_sweep_measure_a_write_alike() {
     browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
     rounds(&browser, 7).await;
     let covered = browser.text(&by_testid("covered"), |text| text.starts_with("all, after")).await;
-    click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
     let words = browser.slow_text(&by_testid("sweep-words"), |text| text.contains("seeds, 90%")).await;
     let seconds =
