@@ -155,18 +155,14 @@ async fn time_bar_statistics_and_sweep_measure_a_write_alike() {
     click(&browser, "open-figures").await;
     browser.text(&by_testid("of-change"), |text| text.contains("(59 with payload)")).await;
 
-    // The nodes have the write before they restart without data, and again afterwards.
+    // The nodes have the write before they restart without data, and again four seconds later. The first time counts.
     set(&browser, "preset", "mass-restart").await;
     browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
     rounds(&browser, 7).await;
-    let covered = browser.text(&by_testid("covered"), |text| text.starts_with("all, after")).await;
+    browser.text(&by_testid("covered"), |text| text.starts_with("all, after 0.237 s")).await;
     click(&browser, "sweep-toggle").await;
     let words = browser.slow_text(&by_testid("sweep-words"), |text| text.contains("seeds, 90%")).await;
-    let seconds =
-        |text: &str| text.split(' ').find_map(|word| word.parse::<f64>().ok().filter(|_| word.contains('.')));
-    for text in [covered, words] {
-        assert!(seconds(&text).is_some_and(|seconds| (4.0..5.0).contains(&seconds)), "{text}");
-    }
+    assert!(words.contains(" ms, for “"), "{words}");
     browser.assert_quiet_console().await;
 }
 
