@@ -3,7 +3,6 @@
 //! A rumor is a write to [`RUMOR_KEY`]. No node can query a phone, so each phone reports its arrivals to the room. Reports in the
 //! store would be gossip themselves, and would hide the rumor.
 
-use crate::demo::gossip::larger_side;
 use crate::facts::WriteId;
 use rumormill_core::{NodeId, Tuning};
 use serde::{Deserialize, Serialize};
@@ -80,10 +79,10 @@ impl PhoneNumber {
     }
 
     /// Returns the phone's nodes among those that are `running`. They are on one side of a split, and on the same side as long as
-    /// a node runs there.
-    pub fn seeds(self, running: &[bool]) -> Vec<usize> {
+    /// a node runs there. The second side begins with the node `first_far`.
+    pub fn seeds(self, running: &[bool], first_far: usize) -> Vec<usize> {
         let home = usize::from(self.0) % running.len();
-        let is_far = |node: usize| node >= larger_side(running.len());
+        let is_far = |node: usize| node >= first_far;
         let mut seeds: Vec<usize> =
             (home..running.len()).chain(0..home).filter(|node| running[*node]).collect();
         if seeds.iter().any(|node| is_far(*node) == is_far(home)) {
@@ -248,7 +247,7 @@ mod tests {
 
     #[test]
     fn seeds_of_a_phone_are_on_one_side_of_a_split() {
-        let seeds = |running: &[bool]| [0, 1, 2, 3, 4, 5].map(|number| PhoneNumber(number).seeds(running));
+        let seeds = |running: &[bool]| [0, 1, 2, 3, 4, 5].map(|number| PhoneNumber(number).seeds(running, 3));
         assert_eq!(seeds(&[true; 5]), [[0, 1], [1, 2], [2, 0], [3, 4], [4, 3], [0, 1]]);
         assert_eq!(seeds(&[true, false, false, true, true])[1], [0]);
         assert_eq!(seeds(&[true, true, true, false, false])[3], [0, 1]);

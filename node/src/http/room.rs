@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use data_encoding::BASE64URL_NOPAD;
+use rumormill_api::demo::gossip::larger_side;
 use rumormill_api::room::{Audience, PhoneNumber, PhoneReport, Seat};
 use rumormill_api::stopped::Stopped;
 use rumormill_core::Tuning;
@@ -140,7 +141,7 @@ async fn issue_seat(State(room): State<Arc<Shared>>, headers: HeaderMap) -> Resu
     room.audience.send_modify(|audience| number = audience.get_or_insert_default().admit(id));
     let running: Vec<bool> =
         room.endpoints.borrow().iter().map(|endpoint| !endpoint.acceptor.is_closed()).collect();
-    let seeds = number.ok_or(StatusCode::CONFLICT)?.seeds(&running);
+    let seeds = number.ok_or(StatusCode::CONFLICT)?.seeds(&running, larger_side(running.len()));
     Ok(Json(Seat { cluster: room.cluster.clone(), badge, tuning: room.tuning, seeds }))
 }
 

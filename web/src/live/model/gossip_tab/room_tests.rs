@@ -177,7 +177,7 @@ impl Truth {
         let chosen = rng.below(self.phones.len().max(1) as u64) as usize;
         match rng.below(6) {
             _ if self.phones.is_empty() || rng.chance(250_000) => {
-                let seeds = PhoneNumber(self.phones.len() as u16).seeds(&[true; 5]);
+                let seeds = PhoneNumber(self.phones.len() as u16).seeds(&[true; 5], 3);
                 let host = id(&format!("n{}", seeds[rng.below(2) as usize] + 1));
                 self.phones.push(PhoneReport { host, start: step, arrival: None });
             }
