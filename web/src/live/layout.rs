@@ -152,13 +152,13 @@ impl Live {
     /// Renders the notices about connection failures and their consequences.
     fn notices(&self, screen: &Screen, now_ms: u64) -> Html {
         let view = screen.view();
-        let notice = |title: String, text: String, testid: &'static str, dismissal: Dismissal| {
+        let notice = |title: String, text: Html, testid: &'static str, dismissal: Dismissal| {
             let onclose: Callback<()> = screen.send(move || Msg::Dismiss(dismissal.clone()));
-            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ with_code(&text) }</p></Notice> }
+            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ text }</p></Notice> }
         };
         let cluster = self.session.previous_cluster.as_ref().zip(view.status.as_ref()).map(|(before, status)| {
             let text = format!("The node at this address now belongs to the cluster {}, and no longer to {before}. Check the address.", status.cluster);
-            notice("Different cluster".into(), text, "live-other-cluster", Dismissal::OtherCluster)
+            notice("Different cluster".into(), text.into(), "live-other-cluster", Dismissal::OtherCluster)
         });
         let failover =
             self.failover_notice.as_ref().zip(view.node()).map(|(FailoverNotice { lost, .. }, own)| {
@@ -166,7 +166,7 @@ impl Live {
                     view.members.get(lost).is_some_and(|member| member.view.status == Status::Left);
                 notice(
                     format!("{lost} {}", if has_left { "has left the cluster" } else { "is not responding" }),
-                    format!("The dashboard has switched to {own}."),
+                    format!("The dashboard has switched to {own}.").into(),
                     "live-failover",
                     Dismissal::Failover,
                 )
@@ -176,17 +176,24 @@ impl Live {
             None
         } else if condition.is_well() {
             partition_warning(&screen.rows)
-                .map(|(title, text)| notice(title, text, "live-partition", Dismissal::Warning))
+                .map(|(title, text)| notice(title, text.into(), "live-partition", Dismissal::Warning))
         } else {
             // A node of 0.8.0 is unknown until it has been queried.
             let title = view.sync().and(view.doubt());
-            title.map(|title| notice(title, explain(&condition), "live-condition", Dismissal::Warning))
+            title.map(|title| {
+                notice(title, with_code(&explain(&condition)), "live-condition", Dismissal::Warning)
+            })
         };
         let error = self.error.as_ref().map(|ActionError { title, text }| {
-            notice((*title).into(), text.clone(), "live-error", Dismissal::Error)
+            notice((*title).into(), text.clone().into(), "live-error", Dismissal::Error)
         });
         let lost = view.queries.lost_writes.warnings(&view, now_ms).into_iter().map(|(writer, text)| {
-            notice("Writes may be lost".into(), text, "live-lost-writes", Dismissal::LostWrites(writer))
+            notice(
+                "Writes may be lost".into(),
+                text.into(),
+                "live-lost-writes",
+                Dismissal::LostWrites(writer),
+            )
         });
         let failure =
             status::failure(self.session.connection(), view.node(), now_ms, screen.send(|| Msg::Retry));

@@ -403,8 +403,8 @@ async fn unreplicated_write_is_reported_as_lost_after_crash() {
     wait_for_members(&browser, "alive", 2).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
     wait_for_members(&browser, "down", 1).await;
-    set_in_page(&browser, "only-here", "yes").await;
-    wait_for_value(&browser, "only-here", "yes").await;
+    set_in_page(&browser, "only-here", "y`e`s").await;
+    wait_for_value(&browser, "only-here", "y`e`s").await;
     set_in_page(&browser, "db_password", "s3cr3t").await;
     wait_for_outcome(&browser, "done", "••••••").await;
     wait_for_element(&browser, "[data-testid=live-secret-diff]:not([open])").await;
@@ -412,7 +412,7 @@ async fn unreplicated_write_is_reported_as_lost_after_crash() {
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;
-    let parts = ["n2 is missing writes from n1", "“only-here” = yes", "“db_password” = ••••••"];
+    let parts = ["n2 is missing writes from n1", "“only-here” = y`e`s", "“db_password” = ••••••"];
     wait_for_text(&browser, "live-lost-writes", &parts).await;
     assert_eq!(cluster.get(1, "keys/only-here").await, None);
     with_axe(&browser).await;

@@ -69,12 +69,15 @@ pub(in crate::live) fn failure(
     let Some((failure, address)) = connection.failure().zip(connection.address()) else {
         return Html::default();
     };
+    let text = failure.explain(address, &page::origin());
+    // The other failures can quote any text.
+    let explanation = if matches!(failure, Failure::Stated(_)) { with_code(&text) } else { text.into() };
     let wait_ms = connection.retry_in_ms(now_ms);
     let retry =
         wait_ms.map_or("Retrying now.".to_owned(), |ms| format!("Retrying in {} s.", ms.div_ceil(1_000)));
     html! {
         <Notice tone={Tone::Warn} title={failure.title().to_owned()} testid="live-failure">
-            <p>{ with_code(&failure.explain(address, &page::origin())) }</p>
+            <p>{ explanation }</p>
             if *failure == Failure::OriginNotAllowed {
                 <ShellCommand testid="live-hint-origin" text={hints::allow_origin(address, &page::origin())} />
             }

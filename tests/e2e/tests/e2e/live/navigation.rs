@@ -95,7 +95,8 @@ async fn empty_cluster_offers_sample_data() {
     wait_for_count(&browser, &by_testid("live-empty"), 0).await;
     wait_for_all_nodes(&cluster, "keys/sample%2Fgreeting", "value", json!("hello")).await;
     let listed = cluster.get(0, "services").await.expect("the instances").to_string();
-    assert!(listed.contains("sample-db") && !listed.contains(r#""persist":true"#), "{listed}");
+    assert!(listed.contains("sample-db"), "{listed}");
+    assert!(!listed.contains(r#""persist":true"#), "{listed}");
     open_tab(&browser, "keys").await;
     wait_for_count(&browser, &by_testid("live-entry"), 5).await;
     browser.assert_quiet_console().await;

@@ -108,7 +108,7 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
     let cases = [
         (Message::text("{\"update\": {\"at_us\": 1, \"sta"), "EOF"),
         (Message::text("\u{0}\u{fffd} no JSON"), "expected value"),
-        (Message::text("{\"telepathy\": {}}"), "unknown variant telepathy"),
+        (Message::text("{\"telepathy\": {}}"), "unknown variant `telepathy`"),
         (Message::binary(vec![0xff, 0x00, 0x80]), "a binary frame"),
     ];
     for (frame, part) in cases {
